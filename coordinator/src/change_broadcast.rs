@@ -3,17 +3,20 @@
 //! A change's position is that of its log entry, so all coordinators agree on it, and a listener can go on at another one.
 //! An event has the present state of its object, so only the last change of each is kept.
 
-use crate::core::{
-    accounts::records::{Cases, MaterialsByCase},
-    annotations::records::AnnotationTotals,
-    batches::records::Batches,
-    intake::records::Announcements,
-    materials::records::Materials,
-    nodes::records::Nodes,
-    runs::records::Runs,
-    spaces::records::FilesByKey,
-    state::reader::{StateChange, Table, decode_record},
-    worklist::records::{Notes, Topic},
+use crate::core::data::{
+    encoding::stored_records::{Table, decode_record},
+    records::{
+        annotations::AnnotationTotals,
+        batches::Batches,
+        cases::{Cases, MaterialsByCase},
+        intake::Announcements,
+        materials::Materials,
+        nodes::Nodes,
+        runs::Runs,
+        space_files::FilesByKey,
+        worklist::{Notes, Topic},
+    },
+    state::reader::StateChange,
 };
 use microtome_proto::{BatchId, CaseId, MaterialId, NodeId, RunId};
 use parking_lot::Mutex;
@@ -152,7 +155,7 @@ fn changed(key: &[u8], record: Option<&[u8]>) -> Option<ChangedObject> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::{cluster::records::Meta, state::reader::stored_key};
+    use crate::core::data::{encoding::stored_records::stored_key, records::cluster::Meta};
 
     fn run(number: u64) -> ChangedObject {
         ChangedObject::Run(RunId::from_counter(number))

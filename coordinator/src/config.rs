@@ -2,7 +2,7 @@
 
 use crate::{
     AlertSettings, ArchivePolicy, CoordinatorError, RaftSettings, backup::SavedConfiguration,
-    control::notifications::NotificationSender, core::sources::roots::SourceRoot, login::AccountSettings,
+    control::notifications::NotificationSender, core::laboratory::sources::roots::SourceRoot, login::AccountSettings,
     raft::RaftGroup,
 };
 use microtome_data_folders::mount_check::RequireMount;

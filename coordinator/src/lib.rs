@@ -30,16 +30,16 @@ mod raft;
 mod startup;
 mod store;
 
-pub use self::core::{
-    alerts::settings::{AlertSettings, WebhookFormat},
-    archive::policy::ArchivePolicy,
+pub use crate::core::laboratory::sources::roots::SourceRoot;
+pub use crate::core::{
+    answers::alerts::settings::{AlertSettings, WebhookFormat},
+    safekeeping::archive::policy::ArchivePolicy,
 };
 pub use certificate_names::CertificateNames;
 pub use config::{Config, NotificationSettings, Smtp};
 pub use error::CoordinatorError;
 pub use login::{AccountSettings, UnusedAccountPolicy, openid_connect::LoginProvider};
 pub use microtome_core as core;
-pub use microtome_core::sources::roots::SourceRoot;
 pub use microtome_data_folders::private_folders::set_private_umask;
 pub use microtome_incoming_http::tls::{check_own_certificate, host_of};
 pub use microtome_incoming_http::{

@@ -2,7 +2,7 @@
 
 use crate::{
     Config, CoordinatorError,
-    core::admission::{evidence::Protection, views::was_protected},
+    core::{answers::alerts::evidence::admission::Protection, people::admission::holders::was_protected},
     raft::RaftGroup,
 };
 use microtome_data_folders::durable_fs;

@@ -89,7 +89,7 @@ const NOT_IN_CORE: &[(&str, &str)] = &[
     ("sled::", "a store"),
 ];
 
-fn root() -> &'static Path {
+pub fn root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
@@ -121,43 +121,6 @@ fn dependencies_point_one_way() {
             assert!(allowed.contains(&used.as_str()), "{name} must not use {used}");
         }
     }
-}
-
-/// Reads the order from the table in the crate's documentation, which so cannot become outdated.
-#[test]
-fn the_modules_of_a_node_use_only_earlier_ones() {
-    let source = root().join("node/src");
-    let lib = fs::read_to_string(source.join("lib.rs")).unwrap();
-    let rows: Vec<_> = lib.lines().filter(|line| line.starts_with("//! | `")).collect();
-    let row_of = |module: &str| rows.iter().position(|row| row.contains(&format!("`{module}`"))).expect(module);
-    let mut seen = 0;
-    for path in files(&source, "rs").iter().filter(|path| !path.ends_with("lib.rs")) {
-        let own = path.strip_prefix(&source).unwrap().iter().next().unwrap().to_str().unwrap().trim_end_matches(".rs");
-        let text = fs::read_to_string(path).unwrap();
-        for used in
-            text.split("#[cfg(test)]\nmod tests {").next().unwrap().split("crate::").skip(1).flat_map(first_names)
-        {
-            assert!(used == own || row_of(used) < row_of(own), "{} uses {used}", path.display());
-            seen += 1;
-        }
-    }
-    assert!(seen > 100, "found only {seen} imports");
-}
-
-/// Returns `a` for code that begins with `a::b`, and `a` and `d` for `{a::{b, c}, d}`.
-fn first_names(code: &str) -> Vec<&str> {
-    let name_at = |at: usize| code[at..].trim_start().split(|c: char| !c.is_alphanumeric() && c != '_').next().unwrap();
-    let (mut names, mut depth) = (vec![name_at(0)], 0);
-    for (at, letter) in code.char_indices() {
-        depth += i32::from(letter == '{') - i32::from(letter == '}');
-        match (depth, letter) {
-            (0, _) => break,
-            (1, '{' | ',') => names.push(name_at(at + 1)),
-            _ => {}
-        }
-    }
-    names.retain(|name| !name.is_empty());
-    names
 }
 
 /// Regression test: `cargo install --git URL` failed with "multiple packages with binaries". It reads every manifest
@@ -212,14 +175,15 @@ fn the_core_uses_no_clock_network_disk_or_randomness() {
 /// Files of the core that `apply` calls although they change nothing themselves. Others may call them too, and then
 /// always get the present rule.
 const READ_FOR_APPLY: &[&str] =
-    &["batches/reuse.rs", "cluster/records.rs", "intake/case_check.rs", "results/outdated.rs"];
+    &["compute/batches/reuse.rs", "compute/results/outdated.rs", "laboratory/intake/case_check.rs"];
 
 /// The constants of older protocols are private to the core, so the compiler keeps them from the other crates.
 #[test]
 fn only_the_replay_of_the_log_asks_for_an_older_protocol() {
     let core = root().join("coordinator/core/src");
     let mut gates = 0;
-    for path in files(&core, "rs").iter().filter(|path| !path.starts_with(core.join("old_data"))) {
+    let is_old = |path: &PathBuf| path.iter().any(|part| part == "old_data" || part == "old_data.rs");
+    for path in files(&core, "rs").iter().filter(|path| !is_old(path)) {
         let text = fs::read_to_string(path).unwrap();
         let name = path.strip_prefix(&core).unwrap().to_str().unwrap();
         let has_gate = text.contains("since::");
@@ -230,8 +194,8 @@ fn only_the_replay_of_the_log_asks_for_an_older_protocol() {
         gates += text.matches("since::").count();
     }
     assert!(gates > 50, "the gates have moved: found {gates}");
-    let old_data = fs::read_to_string(core.join("old_data/mod.rs")).unwrap();
-    assert!(old_data.contains("pub(crate) mod since;"), "other crates can ask for an older protocol");
+    let state = fs::read_to_string(core.join("data/state/mod.rs")).unwrap();
+    assert!(state.contains("pub(crate) mod since;"), "other crates can ask for an older protocol");
 
     for folder in [
         "client/src",
@@ -313,7 +277,7 @@ fn links_in_the_documentation_lead_to_existing_files_and_names() {
     }
 }
 
-fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
+pub fn files(folder: &Path, extension: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
     for entry in fs::read_dir(folder).unwrap() {
         let path = entry.unwrap().path();

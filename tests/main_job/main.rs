@@ -14,6 +14,7 @@ mod demo;
 mod disk_corruption;
 mod failover;
 mod identities;
+mod layers;
 mod pixels;
 mod replica_count;
 mod runs;

@@ -10,7 +10,7 @@ use crate::{
 use anyhow::bail;
 use microtome_coordinator::{
     Config,
-    core::{materials::records::MaterialsByAge, state::reader::TableReader as _},
+    core::data::{records::materials::MaterialsByAge, state::reader::TableReader as _},
 };
 use microtome_proto::{MaterialId, NodeId, cluster::Cluster};
 use rand::{SeedableRng as _, rngs::StdRng};

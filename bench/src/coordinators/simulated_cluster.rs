@@ -14,7 +14,7 @@ use crate::{
 };
 use anyhow::{Context as _, bail};
 use microtome_client::Client;
-use microtome_coordinator::core::{materials::records::Materials, state::reader::TableReader as _};
+use microtome_coordinator::core::data::{records::materials::Materials, state::reader::TableReader as _};
 use microtome_proto::{MaterialId, NodeId, internal::InventoryEntry, material::CreateMaterial};
 use std::{
     collections::BTreeMap,

@@ -8,14 +8,19 @@ pub(crate) use packed_state::PackedState;
 
 use anyhow::bail;
 use microtome_coordinator::core::{
-    accounts::commands::{AccountCommand, NewCase},
     apply::apply,
-    command::{Command, Proposal},
-    materials::records::Materials,
-    nodes::commands::NodeRegistration,
-    outcome::Outcome,
-    runs::{commands::NewRun, records::RunOptions},
-    state::reader::{MemoryState, StateError, TableReader as _},
+    data::{
+        commands::{
+            accounts::{AccountCommand, NewCase},
+            command::{Command, Proposal},
+            nodes::NodeRegistration,
+            outcome::Outcome,
+            runs::NewRun,
+        },
+        encoding::stored_records::StateError,
+        records::{materials::Materials, runs::RunOptions},
+        state::reader::{MemoryState, TableReader as _},
+    },
 };
 use microtome_proto::{
     CaseId, ClusterId, NodeId, TeamId, Timestamp, UserId, attributes::ATTACHED_MARK, calibration::DETECTOR_VERSION,
@@ -279,17 +284,16 @@ mod tests {
         state_builder::{CONTENT, blake3},
         *,
     };
-    use microtome_coordinator::core::{
-        accounts::records::Cases,
-        audit::records::{Audit, AuditChain},
-        cluster::records::Meta,
-        intake::records::PendingIntake,
-        materials::{
-            commands::NewUpload,
-            records::{MaterialRecord, MaterialsByAge},
+    use microtome_coordinator::core::data::{
+        commands::materials::NewUpload,
+        encoding::stored_records::Table as _,
+        records::{
+            audit::{Audit, AuditChain},
+            cases::Cases,
+            cluster::Meta,
+            intake::PendingIntake,
+            materials::{MaterialRecord, MaterialsByAge, replicas::ReplicaRecord},
         },
-        replicas::records::ReplicaRecord,
-        state::reader::Table as _,
     };
     use microtome_proto::MaterialId;
     use rand::SeedableRng as _;

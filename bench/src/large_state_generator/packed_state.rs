@@ -1,6 +1,9 @@
 //! A cluster state without an allocation for each record, so that ten million files fit into memory.
 
-use microtome_coordinator::core::state::reader::{MemoryState, ScanEntry, StateError, StateReader};
+use microtome_coordinator::core::data::{
+    encoding::stored_records::StateError,
+    state::reader::{MemoryState, ScanEntry, StateReader},
+};
 use std::collections::BTreeMap;
 
 /// Collects records whose keys differ, in any order.

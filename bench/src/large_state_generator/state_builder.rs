@@ -1,22 +1,25 @@
 //! Writes the records that uploads and clones would leave.
 
 use super::packed_state::{PackedRecords, PackedState};
-use microtome_coordinator::core::{
-    accounts::records::{Cases, MaterialsByCase},
-    cluster::records::{Meta, MetaRecord},
-    listing::records::{InScope, ListScope},
-    materials::{
-        records::{MaterialRecord, Materials, MaterialsByAge},
-        spec::MaterialSpec,
-        state::FileState,
-    },
-    nodes::records::{NodeTotals, TotalsRecord},
-    replicas::records::{ReplicaRecord, ReplicasByNode},
-    spaces::records::{FilesByKey, MaterialsByHash, MaterialsBySpace, SpaceTotals, Spaces, default_space},
-    state::{
+use microtome_coordinator::core::data::{
+    encoding::{
         key_encoding,
-        reader::{MemoryState, StateError, Table, TableReader as _, stored_key, stored_record},
+        stored_records::{StateError, Table, stored_key, stored_record},
     },
+    records::{
+        cases::{Cases, MaterialsByCase},
+        cluster::{Meta, MetaRecord},
+        listing::{InScope, ListScope},
+        materials::{
+            MaterialRecord, Materials, MaterialsByAge,
+            replicas::{NodeTotals, ReplicaRecord, ReplicasByNode, TotalsRecord},
+            spec::MaterialSpec,
+            state::FileState,
+        },
+        space_files::{FilesByKey, MaterialsByHash, MaterialsBySpace, SpaceTotals},
+        spaces::{Spaces, default_space},
+    },
+    state::reader::{MemoryState, TableReader as _},
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, Timestamp,

@@ -7,7 +7,7 @@ use super::{
 };
 use crate::large_state_generator::{ClusterSize, ZONES};
 use clap::ValueEnum;
-use microtome_coordinator::core::state::reader::StateError;
+use microtome_coordinator::core::data::encoding::stored_records::StateError;
 use rand::{SeedableRng as _, rngs::StdRng, seq::IteratorRandom as _};
 use serde::Serialize;
 use std::{fmt, time::Duration};

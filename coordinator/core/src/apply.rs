@@ -3,35 +3,50 @@
 //!
 //! It is a pure function of the state and the proposal, so all coordinators reach the same state. A rejected command
 //! changes nothing. A repeated report succeeds without changes. A report about an ended assignment is rejected with
-//! `stale_generation`. Indexes and totals (see [`super::state::tables`]) are derived in each subject's `store` from each record's old and
+//! `stale_generation`. Indexes and totals (see [`crate::data::encoding::tables`]) are derived in each subject's `store` from each record's old and
 //! new value.
 
-use super::{
-    accounts::{
-        cases, commands::AccountCommand, invitations, registration_and_removal, revoked_tokens, sessions, teams, users,
-    },
-    alerts, annotations,
-    apply_error::{ApplyError, ApplyResult},
-    archive, audit, batches, cluster,
-    command::{Actor, Command, Proposal},
-    concatenation, idempotency, last_backup, listing,
-    materials::{self, moving},
-    nodes, notifications,
-    outcome::Outcome,
-    pipelines::{self, commands::PipelineCommand},
-    recovery, replicas, retention,
-    runs::{self, pausing, shards},
-    s3, schedules, second_sites, shares, spaces,
-    state::{
-        reader::{StateChange, StateError, StateReader},
-        transaction::StateTransaction,
-    },
-};
-use crate::materials::write_record::store_change;
 use crate::{
-    arrivals::{self, apply::Mover},
-    deletions::{self, commands::Way, removing::Deleter},
-    holds, standby, worklist,
+    changes::{
+        self, alerts, annotations, archive, arrivals,
+        attributes::{self, undo},
+        audit,
+        batches::{self, occurrences},
+        cluster, deletion_commands,
+        departures::Mover,
+        inspections, intake, moving,
+        removal::Deleter,
+        removed_owners,
+        runs::{self, pausing, pipelines, shards},
+        s3, second_sites, sources, spaces, standby, trash,
+        uploads::{concatenation, creation, reports, second_copies},
+        worklist,
+        writing::material::store_change,
+    },
+    compute::schedules,
+    data::{
+        commands::{
+            accounts::AccountCommand,
+            apply_error::{ApplyError, ApplyResult},
+            command::{Command, Proposal},
+            deletions::Way,
+            outcome::Outcome,
+            pipelines::PipelineCommand,
+        },
+        encoding::stored_records::StateError,
+        records::actor::Actor,
+        state::{
+            reader::{StateChange, StateReader},
+            transaction::StateTransaction,
+        },
+    },
+    laboratory::{self, attributes::columns, cases, listing, notifications, shares},
+    people::{
+        accounts::{invitations, provider_login, registration_and_removal, revoked_tokens, sessions, teams, users},
+        admission,
+    },
+    safekeeping::{audit::recording, holds, last_backup, recovery, retention},
+    storage::{idempotency, materials, nodes, replicas, spaces::webhooks},
 };
 use microtome_proto::Timestamp;
 
@@ -52,8 +67,8 @@ fn execute(txn: &mut StateTransaction<'_>, proposal: &Proposal) -> ApplyResult {
     let outcome = dispatch(txn, proposal, &proposal.command)?;
     recovery::described_cases::track(txn, proposal.at)?;
     retention::place_periods::track(txn)?;
-    spaces::webhooks::announcing::track(txn, proposal.at)?;
-    audit::apply::record(txn, proposal, &outcome)?;
+    webhooks::announcing::track(txn, proposal.at)?;
+    recording::record(txn, proposal, &outcome)?;
     standby::guard::check(txn, &proposal.command)?;
     Ok(outcome)
 }
@@ -62,64 +77,62 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
     let at = proposal.at;
     let by = proposal.by.as_ref();
     match command {
-        Command::FoundCluster { cluster, name } => cluster::apply::create_cluster(txn, cluster, name),
-        Command::RaiseProtocol { protocol } => cluster::apply::raise_protocol(txn, at, *protocol),
+        Command::FoundCluster { cluster, name } => cluster::create_cluster(txn, cluster, name),
+        Command::RaiseProtocol { protocol } => cluster::raise_protocol(txn, at, *protocol),
         Command::IndexScopes { records } => listing::scope_index::backfill(txn, *records),
         Command::RegisterNode(params) => nodes::apply::register(txn, at, params),
         Command::ScheduleNode { node, scheduling } => nodes::apply::schedule(txn, node, *scheduling),
         Command::MaintainNode { node, for_ms } => nodes::apply::maintain(txn, at, node, *for_ms),
         Command::RecordDisk { node, disk, change } => nodes::disks::record(txn, at, node, disk, change),
         Command::EndMaintenance { node } => nodes::apply::end_maintenance(txn, at, node),
-        Command::RemoveNode { node, force } => nodes::apply::remove(txn, at, node, *force),
-        Command::SetBandwidth { limits } => cluster::apply::set_bandwidth(txn, *limits),
+        Command::RemoveNode { node, force } => removed_owners::nodes::remove(txn, at, node, *force),
+        Command::SetBandwidth { limits } => cluster::set_bandwidth(txn, *limits),
         Command::Rebalance { wanted } => nodes::apply::rebalance(txn, at, *wanted),
-        Command::ReconcileInventory { node, lost, held } => {
-            replicas::apply::reconcile_inventory(txn, at, node, lost, held)
-        }
-        Command::CreateMaterial(params) => materials::apply::create(txn, at, params),
-        Command::ConcatenateParts(params) => concatenation::apply::concatenate(txn, at, params),
-        Command::ReleaseParts { material, generation } => concatenation::apply::release(txn, at, material, *generation),
+        Command::ReconcileInventory { node, lost, held } => reports::reconcile_inventory(txn, at, node, lost, held),
+        Command::CreateMaterial(params) => creation::create(txn, at, params),
+        Command::ConcatenateParts(params) => concatenation::concatenate(txn, at, params),
+        Command::ReleaseParts { material, generation } => concatenation::release(txn, at, material, *generation),
         Command::MoveUpload { material, generation, node } => {
-            store_change(materials::apply::move_upload(txn, material, *generation, node)?, txn, at)
+            store_change(materials::changes::move_upload(txn, material, *generation, node)?, txn, at)
         }
         Command::UpdateMaterial { material, name, population } => {
-            store_change(materials::apply::update(txn, material, name.as_deref(), *population)?, txn, at)
+            store_change(materials::changes::update(txn, material, name.as_deref(), *population)?, txn, at)
         }
         Command::DeleteMaterial { material } => {
-            deletions::apply::delete(txn, Deleter::new(at, by, &Way::Recent), material).map(|_| Outcome::Done)
+            trash::apply::delete(txn, Deleter::new(at, by, &Way::Recent), material).map(|_| Outcome::Done)
         }
-        Command::Deletion(command) => deletions::apply::apply(txn, at, by, command),
+        Command::Deletion(command) => deletion_commands::apply(txn, at, by, command),
         Command::MoveToCase { material, case } => {
             moving::move_to_case(txn, at, material, case.as_ref(), Mover::Person(at))
         }
-        Command::TrashMaterial { material } => {
-            deletions::apply::trash(txn, Deleter::new(at, by, &Way::Recent), material)
-        }
-        Command::RestoreMaterial { material } => deletions::undo::restore(txn, at, material),
+        Command::TrashMaterial { material } => trash::apply::trash(txn, Deleter::new(at, by, &Way::Recent), material),
+        Command::RestoreMaterial { material } => trash::undo::restore(txn, at, material),
         Command::RecordContents { contents, shows_tissue, dicom } => {
-            materials::pending_inspections::record_contents(txn, contents, shows_tissue, dicom)
+            inspections::record_contents(txn, contents, shows_tissue, dicom)
         }
-        Command::SetCaseStatus { case, reader, patch } => cases::set_status(txn, case, reader, patch),
-        Command::Annotate(edits) => annotations::apply::edit(txn, at, edits),
-        Command::PurgeAnnotations { material, records } => annotations::cleanup::purge(txn, material, *records),
+        Command::SetCaseStatus { case, reader, patch } => cases::apply::set_status(txn, case, reader, patch),
+        Command::Annotate(edits) => annotations::edit(txn, at, edits),
+        Command::PurgeAnnotations { material, records } => {
+            laboratory::annotations::cleanup::purge(txn, material, *records)
+        }
         Command::AddReplica { material, node } => {
-            store_change(replicas::apply::add(txn, material, node, None)?, txn, at)
+            store_change(replicas::changes::add(txn, material, node, None)?, txn, at)
         }
         Command::MoveReplica { material, from, node } => {
-            store_change(replicas::apply::add(txn, material, node, Some(from))?, txn, at)
+            store_change(replicas::changes::add(txn, material, node, Some(from))?, txn, at)
         }
         Command::ReplicaVerified { material, node, generation, size, blake3 } => {
-            replicas::apply::mark_verified(txn, at, material, node, *generation, *size, blake3)
+            reports::mark_verified(txn, at, material, node, *generation, *size, blake3)
         }
-        Command::SecondCopy(command) => crate::second_copies::apply::apply(txn, at, command),
+        Command::SecondCopy(command) => second_copies::apply(txn, at, command),
         Command::ReplicaDamaged { material, node, generation } => {
-            store_change(replicas::apply::mark_damaged(txn, material, node, *generation)?, txn, at)
+            store_change(replicas::changes::mark_damaged(txn, material, node, *generation)?, txn, at)
         }
         Command::DropReplica { material, node, generation } => {
-            store_change(replicas::apply::mark_for_deletion(txn, material, node, *generation)?, txn, at)
+            store_change(replicas::changes::mark_for_deletion(txn, material, node, *generation)?, txn, at)
         }
         Command::ReplicaGone { material, node, generation } => {
-            store_change(replicas::apply::remove(txn, material, node, *generation)?, txn, at)
+            store_change(replicas::changes::remove(txn, material, node, *generation)?, txn, at)
         }
         Command::Account(command) => dispatch_account(txn, at, by, command),
         Command::CreateRun(params) => runs::apply::create(txn, at, params),
@@ -132,21 +145,21 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
         }
         Command::RunFailed { run, attempt, reason, logs } => runs::apply::failed(txn, at, run, *attempt, reason, logs),
         Command::CancelRun { run } => runs::ending::cancel(txn, at, run),
-        Command::Space(command) => spaces::apply::apply(txn, at, by, command),
-        Command::Retention(command) => retention::apply::apply(txn, at, command),
+        Command::Space(command) => spaces::apply(txn, at, by, command),
+        Command::Retention(command) => changes::retention::apply(txn, at, command),
         Command::Pipeline(command) => dispatch_pipeline(txn, at, command),
         Command::SetHold { material, patch } => store_change(holds::files::set(txn, material, patch)?, txn, at),
-        Command::Hold(command) => holds::places::apply(txn, at, command),
+        Command::Hold(command) => changes::holds::places::apply(txn, at, command),
         Command::RecordAccesses { accesses } => audit::accesses::record(txn, at, accesses),
         Command::Audit(command) => audit::apply::apply(txn, at, command),
         Command::RecordBackupCheck { check } => last_backup::record_check(txn, at, check),
-        Command::Archive(command) => archive::apply::apply(txn, at, command),
-        Command::Intake(command) => super::intake::apply::apply(txn, at, command),
-        Command::ProviderLogin(login) => super::accounts::provider_login::apply(txn, at, login),
+        Command::Archive(command) => archive::apply(txn, at, command),
+        Command::Intake(command) => intake::apply(txn, at, command),
+        Command::ProviderLogin(login) => provider_login::apply(txn, at, login),
         Command::Arrival(command) => arrivals::apply::apply(txn, at, command),
-        Command::Worklist(command) => worklist::apply::apply(txn, at, command),
-        Command::Alert(command) => alerts::apply::apply(txn, at, command),
-        Command::Admission(command) => crate::admission::apply::apply(txn, at, command),
+        Command::Worklist(command) => worklist::apply(txn, at, command),
+        Command::Alert(command) => alerts::apply(txn, at, command),
+        Command::Admission(command) => admission::apply::apply(txn, at, command),
         Command::Standby(command) => standby::apply::apply(txn, at, command),
         Command::Site(command) => second_sites::apply::apply(txn, at, command),
         Command::Once { request, command } => {
@@ -158,17 +171,17 @@ fn dispatch(txn: &mut StateTransaction<'_>, proposal: &Proposal, command: &Comma
             for command in commands {
                 let part = Proposal { at, by: proposal.by.clone(), command: command.clone() };
                 let outcome = dispatch(txn, &part, command)?;
-                audit::apply::record(txn, &part, &outcome)?;
+                recording::record(txn, &part, &outcome)?;
             }
             Ok(Outcome::Done)
         }
-        Command::SetAttributes(table) => crate::attributes::apply::set(txn, at, by, table),
-        Command::DescribeColumns(columns) => crate::attributes::describing::apply(txn, columns),
-        Command::UndoSheet { sheet, materials } => crate::attributes::undo::apply(txn, at, by, *sheet, materials),
-        Command::Source { space, step } => crate::sources::apply::apply(txn, at, space, step),
-        Command::S3(command) => s3::apply::apply(txn, at, command),
+        Command::SetAttributes(table) => attributes::apply::set(txn, at, by, table),
+        Command::DescribeColumns(columns) => columns::apply(txn, columns),
+        Command::UndoSheet { sheet, materials } => undo::apply(txn, at, by, *sheet, materials),
+        Command::Source { space, step } => sources::apply::apply(txn, at, space, step),
+        Command::S3(command) => s3::apply(txn, at, command),
         Command::Share(command) => shares::apply::apply(txn, at, command),
-        Command::Recovery(command) => recovery::apply::apply(txn, at, command),
+        Command::Recovery(command) => changes::recovery::apply::apply(txn, at, command),
     }
 }
 
@@ -202,7 +215,7 @@ fn dispatch_account(
         AccountCommand::ChangePassword { user, expected_password_digest, password, keep } => {
             users::change_password(txn, user, expected_password_digest, password, keep.as_ref())
         }
-        AccountCommand::DeleteUser { user } => users::delete(txn, at, user),
+        AccountCommand::DeleteUser { user } => removed_owners::users::delete(txn, at, user),
         AccountCommand::StartSession { session, user, expected_password_digest, refresh, ends_at, rehashed } => {
             let login = sessions::LoginParams { expected_password_digest, refresh, rehashed: rehashed.as_ref() };
             sessions::start(txn, at, session, user, *ends_at, &login)
@@ -226,13 +239,13 @@ fn dispatch_account(
             teams::create(txn, at, request.as_deref(), name, administrator)
         }
         AccountCommand::UpdateTeam { team, name } => teams::update(txn, at, team, name.as_deref()),
-        AccountCommand::DeleteTeam { team } => teams::delete(txn, team),
+        AccountCommand::DeleteTeam { team } => removed_owners::teams::delete(txn, team),
         AccountCommand::SetMember { team, user, role } => teams::set_member(txn, team, user, *role),
         AccountCommand::RemoveMember { team, user } => teams::remove_member(txn, team, user),
-        AccountCommand::CreateCase(params) => cases::create(txn, at, params),
-        AccountCommand::UpdateCase(changes) => cases::update(txn, at, changes),
+        AccountCommand::CreateCase(params) => cases::apply::create(txn, at, params),
+        AccountCommand::UpdateCase(changes) => cases::apply::update(txn, at, changes),
         AccountCommand::DeleteCase { case } => {
-            deletions::cases::delete(txn, Deleter::new(at, by, &Way::Apart), case).map(|_| Outcome::Done)
+            trash::cases::delete(txn, Deleter::new(at, by, &Way::Apart), case).map(|_| Outcome::Done)
         }
         AccountCommand::Lifecycle(command) => registration_and_removal::apply(txn, at, command),
     }
@@ -241,9 +254,9 @@ fn dispatch_account(
 fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &PipelineCommand) -> ApplyResult {
     match command {
         PipelineCommand::Install { request, package, options } => {
-            pipelines::apply::install(txn, at, request.as_deref(), package, options)
+            pipelines::install(txn, at, request.as_deref(), package, options)
         }
-        PipelineCommand::Uninstall { pipeline } => pipelines::apply::uninstall(txn, at, pipeline),
+        PipelineCommand::Uninstall { pipeline } => pipelines::uninstall(txn, at, pipeline),
         PipelineCommand::Pause { run } => pausing::pause(txn, run),
         PipelineCommand::Resume { run } => pausing::resume(txn, run),
         PipelineCommand::Finalizing { run, attempt } => runs::apply::finalizing(txn, run, *attempt),
@@ -258,7 +271,7 @@ fn dispatch_pipeline(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Pi
             schedules::apply::set(txn, at, schedule, *enabled, *next_at)
         }
         PipelineCommand::Unschedule { schedule } => schedules::apply::delete(txn, schedule),
-        PipelineCommand::Fire { schedule, due, next_at, triggers, action, handled } => schedules::apply::fire(
+        PipelineCommand::Fire { schedule, due, next_at, triggers, action, handled } => occurrences::fire(
             txn,
             at,
             schedule,

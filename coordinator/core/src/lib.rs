@@ -1,82 +1,54 @@
 //! The coordinator's decision logic. Pure: no clock, randomness, I/O, async or HTTP.
 //!
-//! It has two inputs. The *cluster state* ([`state`]) is replicated and changes only through [`apply::apply`], a function
-//! of the state and one [`command::Proposal`] from the log. The [`nodes::observations`] are the leader's heartbeat data
+//! It has two inputs. The *cluster state* is replicated, and changes only through [`apply::apply`], a function of the
+//! state and one command from the log. The leader's [observations](storage::nodes::observations) are its heartbeat data,
 //! and are never stored.
 //!
-//! Each subject has a folder, in which the same file names have the same job:
+//! ```text
+//!             apply          plan          one log entry; what the leader proposes
+//!               │             │
+//!            changes          │            commands that concern several subjects
+//!               │             │
+//!            answers          │            the API's responses, orders, status
+//!               │             │
+//!       ┌───────┴─────────────┴───────┐
+//!       │         safekeeping         │
+//!       │           compute           │    the rules, each subject in a folder
+//!       │         laboratory          │
+//!       │           people            │
+//!       │           storage           │
+//!       └──────────────┬──────────────┘
+//!                     data                 records and commands
+//! ```
 //!
-//! | file | job | entry point |
-//! |---|---|---|
-//! | `records` | stored records and their tables | [`state`] |
-//! | `commands` | log entries | [`command`] |
-//! | `apply` | changes the state for a log entry | [`apply`] |
-//! | `plan` | the commands that the leader proposes automatically | [`plan`] |
-//! | `views` | API responses | [`view_context`] |
+//! A rule that changes a material does not store it, because storing concerns most subjects. It returns the changed record,
+//! and [`changes`] stores it. Each group's first page has the order of its subjects.
 //!
-//! What only the log entries and records of older versions need is in [`old_data`].
+//! A module uses only those in earlier rows:
+//!
+//! | modules | job |
+//! |---|---|
+//! | `data` | what is stored and what is logged, without rules |
+//! | `storage` | nodes, files, their copies, and the room for them |
+//! | `people` | accounts, and who may do what |
+//! | `laboratory` | cases, intake, annotations, attributes, search and links |
+//! | `compute` | pipelines, runs, batches, schedules and tables |
+//! | `safekeeping` | holds, expiry, the audit log, erasure, archives and recovery |
+//! | `answers` | what the leader says, without changing anything |
+//! | `changes` | each change that concerns several subjects, as a function that calls them in turn |
+//! | `apply`, `plan` | the one state machine, and the one planner |
 
 #![cfg_attr(test, allow(clippy::unwrap_used, clippy::expect_used, clippy::panic))]
 
-pub mod access;
-pub mod accounts;
-pub mod admission;
-pub mod alerts;
-pub mod annotations;
+pub mod answers;
 pub mod apply;
-pub mod apply_error;
-pub mod archive;
-pub mod arrivals;
-pub mod attributes;
-pub mod audit;
-pub mod background;
-pub mod batches;
-pub mod calls;
-pub mod cluster;
-pub mod command;
-mod command_protocol;
-pub mod concatenation;
-pub mod deletions;
-pub mod erasure;
-pub mod grants;
-pub mod holds;
-pub mod idempotency;
-pub mod intake;
-pub mod last_backup;
-pub mod listing;
-pub mod materials;
-pub mod nodes;
-pub mod notifications;
-pub mod old_data;
-pub mod outcome;
-pub mod pipelines;
-pub mod placement;
+pub mod changes;
+pub mod compute;
+pub mod data;
+pub mod laboratory;
+pub mod people;
 pub mod plan;
-pub mod plan_context;
-pub mod rebalancing;
-pub mod recovery;
-pub mod replicas;
-pub mod results;
-pub mod retention;
-pub mod runs;
-pub mod s3;
-pub mod schedules;
-pub mod search;
-pub mod second_copies;
-pub mod second_sites;
-pub mod selection;
-pub mod shares;
-mod some_of;
-pub mod sources;
-pub mod spaces;
-pub mod standby;
-pub mod state;
-pub mod survival;
-pub mod tables;
-mod time_in_words;
-pub mod versions;
-pub mod view_context;
-pub mod worklist;
-
+pub mod safekeeping;
+pub mod storage;
 #[cfg(test)]
 mod tests;

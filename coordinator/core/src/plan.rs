@@ -5,25 +5,31 @@
 //! applied one is not. The [`PlannerCache`] only saves reads: the cost of a round depends on changes and work in
 //! progress, not on the amount stored.
 
-use super::{
-    accounts::case_deletion,
-    annotations,
-    cluster::records::Meta,
-    command::Command,
-    concatenation, deletions,
-    listing::records::ScopesBuilt,
-    nodes::{
-        maintenance_expiry,
-        observations::{HeartbeatTimeouts, Observations},
-        status::NodeStatuses,
+use crate::{
+    compute::runs,
+    data::{
+        commands::command::Command,
+        encoding::stored_records::StateError,
+        records::{cluster::Meta, listing::ScopesBuilt},
+        state::reader::{StateReader, TableReader as _},
     },
-    plan_context::{PlanContext, PlannerLimits},
-    rebalancing, replicas,
-    replicas::{damage, planner_cache::PlannerCache},
-    retention, runs, second_copies,
-    state::reader::{StateError, StateReader, TableReader as _},
+    laboratory::{annotations, cases},
+    safekeeping::{holds, recovery::described_cases, retention},
+    storage::{
+        cluster::role::is_standby,
+        concatenation,
+        nodes::{
+            disks, maintenance_expiry,
+            observations::{HeartbeatTimeouts, Observations},
+            plan_context::{PlanContext, PlannerLimits},
+            status::NodeStatuses,
+        },
+        placement::room::Room,
+        rebalancing,
+        replicas::{self, damage, planner_cache::PlannerCache},
+        second_copies, trash,
+    },
 };
-use crate::{holds, placement::room::Room, recovery::described_cases, standby::records::is_standby};
 use microtome_proto::{MaterialId, Timestamp};
 use std::{collections::BTreeSet, mem};
 
@@ -84,7 +90,7 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
     copies.retain(|command| !matches!(command, Command::DropReplica { material, .. } if damaged.contains(material)));
     let is_in_charge = !is_standby(ctx.view)?;
     if is_in_charge && !ctx.awaits_review {
-        commands.extend(case_deletion::plan(ctx)?);
+        commands.extend(cases::plan::plan(ctx)?);
     }
     commands.append(&mut copies);
     commands.extend(concatenation::plan::plan(ctx, &mut room)?);
@@ -101,12 +107,12 @@ fn plan_all(ctx: &PlanContext<'_>, cache: &mut PlannerCache) -> Result<Vec<Comma
         commands.extend(holds::places::plan(ctx.view)?);
     }
     commands.extend(replicas::cut_uploads::plan(ctx)?);
-    commands.extend(deletions::plan::plan(ctx)?);
+    commands.extend(trash::plan::plan(ctx)?);
     commands.extend(retention::plan::plan(ctx)?);
     commands.extend(annotations::cleanup::plan(ctx.view)?);
     commands.extend(described_cases::plan(ctx));
     commands.extend(maintenance_expiry::plan(ctx));
-    commands.extend(crate::nodes::disks::plan(ctx));
+    commands.extend(disks::plan(ctx));
     Ok(commands)
 }
 

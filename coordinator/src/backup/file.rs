@@ -5,11 +5,14 @@
 
 use crate::{
     CoordinatorError,
-    core::{
-        accounts::records::{Sessions, SessionsByExpiry, SessionsOfUser, Users},
-        cluster::{create_or_restore::Founding, records::Meta},
-        nodes::records::Nodes,
-        state::reader::{MemoryState, Table, TableReader as _},
+    core::data::{
+        encoding::stored_records::Table,
+        records::{
+            accounts::{Sessions, SessionsByExpiry, SessionsOfUser, Users},
+            cluster::{Founding, Meta},
+            nodes::Nodes,
+        },
+        state::reader::{MemoryState, TableReader as _},
     },
     store::{
         snapshot_format::{Record, read_json, read_record, write_hashed},
@@ -217,9 +220,9 @@ fn check_hash(file: &mut File) -> io::Result<()> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::{
-        cluster::records::MetaRecord,
-        state::reader::{stored_key, stored_record},
+    use crate::core::data::{
+        encoding::stored_records::{stored_key, stored_record},
+        records::cluster::MetaRecord,
     };
     use std::fs;
 

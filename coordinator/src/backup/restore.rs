@@ -4,11 +4,12 @@ use super::{Backup, file::is_kept};
 use crate::{
     Config, CoordinatorError,
     core::{
-        cluster::{
-            create_or_restore::{FoundingRecord, FoundingSource, found_from},
-            records::Meta,
+        data::{
+            encoding::stored_records::StateError,
+            records::cluster::{FoundingRecord, FoundingSource, Meta},
+            state::reader::{MemoryState, StateChange, StateReader, TableReader as _},
         },
-        state::reader::{MemoryState, StateChange, StateError, StateReader, TableReader as _},
+        storage::cluster::create_or_restore::found_from,
     },
     raft::{self, init_folder},
     store::snapshot_format::Record,

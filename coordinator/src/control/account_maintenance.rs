@@ -12,17 +12,18 @@ use crate::{
     Config,
     control::leader_timer::LeaderTimer,
     core::{
-        accounts::{
-            commands::AccountCommand,
-            records::{Invitations, Revoked, SessionsByExpiry, Users},
-            users::{free_name, lacks_first_administrator},
+        data::{
+            commands::{accounts::AccountCommand, command::Command, outcome::Outcome},
+            encoding::stored_records::StateError,
+            records::{
+                accounts::{Invitations, Revoked, SessionsByExpiry, Users},
+                background::Job,
+                cluster::Meta,
+                shares::Shares,
+            },
+            state::reader::{StateReader, TableReader as _},
         },
-        background::records::Job,
-        cluster::records::Meta,
-        command::Command,
-        outcome::Outcome,
-        shares::records::Shares,
-        state::reader::{StateError, StateReader, TableReader as _},
+        people::accounts::users::{free_name, lacks_first_administrator},
     },
     login::{AccountSettings, Passwords},
     raft::RaftGroup,

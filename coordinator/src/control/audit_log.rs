@@ -7,18 +7,22 @@ use super::{
     unreadable,
 };
 use crate::core::{
-    audit::{
-        commands::AuditCommand,
-        files::{is_file_due, next_file},
-        records::{AuditFile, EntrySpan, UnfinishedFolders},
+    changes::{
+        audit::files::{is_file_due, next_file},
+        old_data::audit_entries::{lacks_older_entries, older_entries},
     },
-    background::records::{Failure, Job, JobKind},
-    command::Command,
-    materials::{records::Materials, spec::MaterialSpec},
-    nodes::records::Nodes,
-    old_data::audit_entries::{lacks_older_entries, older_entries},
-    placement::node_preference::NodePreference,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        commands::{audit::AuditCommand, command::Command},
+        encoding::stored_records::StateError,
+        records::{
+            audit::{AuditFile, EntrySpan, UnfinishedFolders},
+            background::{Failure, Job, JobKind},
+            materials::{Materials, spec::MaterialSpec},
+            nodes::Nodes,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::placement::node_preference::NodePreference,
 };
 use microtome_outgoing_http::retry_delay;
 use microtome_proto::{Code, MaterialId, Problem, audit::ChainedEntry, material::StorageOptions, node::Lifecycle, tus};

@@ -1,6 +1,9 @@
 //! Logs changes of node availability on the leader.
 
-use crate::core::{nodes::directory::InOrder, state::reader::StateError, view_context::ClusterSnapshot};
+use crate::core::{
+    data::{encoding::stored_records::StateError, state::node_directory::InOrder},
+    storage::nodes::snapshot::ClusterSnapshot,
+};
 use microtome_proto::{
     NodeId,
     cluster::Healing,

@@ -1,10 +1,13 @@
-//! Has this coordinator call the nodes, and has the leader [judge](crate::core::calls::verdicts) all calls.
+//! Has this coordinator call the nodes, and has the leader [judge](crate::core::storage::calls::verdicts) all calls.
 
 use super::Control;
 use crate::core::{
-    calls::verdicts::{CallFacts, judge},
-    nodes::records::{NodeRecord, Nodes},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::nodes::{NodeRecord, Nodes},
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::calls::verdicts::{CallFacts, judge},
 };
 use microtome_proto::{NodeId, node::Lifecycle};
 use std::{

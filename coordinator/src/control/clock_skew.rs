@@ -5,10 +5,7 @@
 //! ([`Timestamp::follow_clock`]) and passes it on to the nodes.
 
 use super::Control;
-use crate::core::{
-    nodes::records::Nodes,
-    state::reader::{StateError, TableReader as _},
-};
+use crate::core::data::{encoding::stored_records::StateError, records::nodes::Nodes, state::reader::TableReader as _};
 use microtome_proto::{
     CoordinatorId, NodeId, Timestamp, cluster::Coordinator, internal::timer::Timer, node::Lifecycle,
     time::CLOCK_TOLERANCE_MS,

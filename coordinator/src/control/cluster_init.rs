@@ -4,7 +4,7 @@
 //! heartbeats, so the leader first waits for them and does not create a cluster if any appear.
 
 use super::Control;
-use crate::core::command::Command;
+use crate::core::data::commands::command::Command;
 use microtome_proto::{ClusterId, internal::Register};
 use std::time::{Duration, Instant};
 

@@ -9,15 +9,26 @@ use super::{
 };
 use crate::core::{
     apply::apply,
-    command::{Actor, Command, Proposal},
-    concatenation::node_choice::candidates,
-    deletions::room::Demand,
-    materials::{commands::NewConcatenation, records::Materials, spec::MaterialSpec},
-    nodes::records::Nodes,
-    outcome::Outcome,
-    placement::{node_preference::NodePreference, upload_target::NoCandidate},
-    second_copies::choice::Wanted,
-    state::reader::{StateError, TableReader as _},
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            materials::NewConcatenation,
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            actor::Actor,
+            materials::{Materials, spec::MaterialSpec},
+            nodes::Nodes,
+        },
+        state::reader::TableReader as _,
+    },
+    storage::{
+        concatenation::node_choice::candidates,
+        placement::{node_preference::NodePreference, upload_target::NoCandidate},
+        second_copies::choice::Wanted,
+        trash::room::Demand,
+    },
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, Timestamp};
 

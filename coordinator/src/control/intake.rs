@@ -2,11 +2,16 @@
 
 use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
-    background::records::{Job, JobKind},
-    command::Command,
-    intake::{commands::IntakeCommand, plan::next_step, records::PendingIntake},
-    materials::records::Materials,
-    state::reader::TableReader as _,
+    data::{
+        commands::{command::Command, intake::IntakeCommand},
+        records::{
+            background::{Job, JobKind},
+            intake::PendingIntake,
+            materials::Materials,
+        },
+        state::reader::TableReader as _,
+    },
+    laboratory::intake::plan::next_step,
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{MaterialId, intake::ScanReport};

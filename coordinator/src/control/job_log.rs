@@ -1,9 +1,9 @@
 //! The leader's records of background jobs. They reach the cluster state with the next check for alerts.
 
 use crate::{
-    core::{
-        alerts::commands::AlertCommand,
-        background::records::{Failure, Job, JobRecord, JobRecords, Severity},
+    core::data::{
+        commands::alerts::AlertCommand,
+        records::background::{Failure, Job, JobRecord, JobRecords, Severity},
         state::reader::TableReader as _,
     },
     raft::RaftGroup,

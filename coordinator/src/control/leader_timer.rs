@@ -2,8 +2,8 @@
 
 use super::Control;
 use crate::core::{
-    background::records::{Failure, Job, Severity},
-    standby::records::is_standby,
+    data::records::background::{Failure, Job, Severity},
+    storage::cluster::role::is_standby,
 };
 use std::{fmt::Display, time::Duration};
 use tokio::time::{Interval, MissedTickBehavior, interval};

@@ -2,7 +2,7 @@
 
 use crate::{
     control::{Control, leader_timer::LeaderTimer},
-    core::background::records::{Failure, Job},
+    core::data::records::background::{Failure, Job},
 };
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;

@@ -1,7 +1,7 @@
 //! Requests from the leader to nodes.
 
 use super::{Control, unreadable};
-use crate::core::nodes::status::NodeStatuses;
+use crate::core::storage::nodes::status::NodeStatuses;
 use microtome_proto::{Code, MaterialId, NodeId, Problem};
 use rand::seq::IndexedRandom as _;
 use reqwest::{RequestBuilder, Response};

@@ -4,7 +4,7 @@
 
 use super::Control;
 use crate::{
-    core::{nodes::status::NodeStatuses, state::reader::StateError},
+    core::{data::encoding::stored_records::StateError, storage::nodes::status::NodeStatuses},
     raft::network::Peers,
 };
 use microtome_proto::NodeId;

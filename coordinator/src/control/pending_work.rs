@@ -3,19 +3,22 @@
 
 use super::{Control, PlannerStatus, unreadable};
 use crate::core::{
-    arrivals::records::UnsettledUploads,
-    intake::records::PendingIntake,
-    materials::records::{Materials, PendingInspections},
-    recovery::descriptions::OutdatedDescriptions,
-    replicas::records::ReplicasToDelete,
-    runs::records::{Runs, RunsOnNode},
-    sources::records::{Sources, TotalsOfSources},
-    standby::records::is_standby,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, Table, TableReader as _},
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table},
+        },
+        records::{
+            arrivals::UnsettledUploads,
+            intake::PendingIntake,
+            materials::{Materials, PendingInspections, replicas::ReplicasToDelete},
+            recovery::OutdatedDescriptions,
+            runs::{Runs, RunsOnNode},
+            sources::{Sources, TotalsOfSources},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    view_context::ClusterSnapshot,
+    storage::{cluster::role::is_standby, nodes::snapshot::ClusterSnapshot},
 };
 use microtome_proto::{
     MaterialId, NodeId, Problem,

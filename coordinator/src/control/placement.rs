@@ -11,23 +11,26 @@ use super::{
     unreadable,
 };
 use crate::core::{
-    command::{Actor, Command},
-    deletions::room::Demand,
-    idempotency::{RequestRecord, Requests},
-    materials::{
-        commands::NewUpload,
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
+    data::{
+        commands::{command::Command, materials::NewUpload, outcome::Outcome},
+        encoding::stored_records::StateError,
+        records::{
+            actor::Actor,
+            materials::{MaterialRecord, Materials, replicas::ReplicaRecord, spec::MaterialSpec},
+            node_selector::NodeSelector,
+            nodes::Nodes,
+            requests::{RequestRecord, Requests},
+        },
+        state::reader::TableReader as _,
     },
-    nodes::records::Nodes,
-    outcome::Outcome,
-    placement::{
-        node_preference::{NodePreference, NodeSelector},
-        upload_target::{NoCandidate, best_candidates},
+    storage::{
+        placement::{
+            node_preference::NodePreference,
+            upload_target::{NoCandidate, best_candidates},
+        },
+        second_copies::choice::Wanted,
+        trash::room::Demand,
     },
-    replicas::records::ReplicaRecord,
-    second_copies::choice::Wanted,
-    state::reader::{StateError, TableReader as _},
 };
 use axum::http::HeaderValue;
 use microtome_proto::{

@@ -2,7 +2,7 @@
 
 use crate::{
     control::{Control, leader_timer::LeaderTimer},
-    core::background::records::Job,
+    core::data::records::background::Job,
 };
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;

@@ -3,7 +3,7 @@
 use super::{Control, job_log::JobLog, leader_timer::LeaderTimer};
 use crate::{
     Config, LoginProvider,
-    core::background::records::{Failure, Job, JobKind, Severity},
+    core::data::records::background::{Failure, Job, JobKind, Severity},
     login::openid_connect::ProviderClient,
 };
 use microtome_proto::internal::timer::Timer;

@@ -4,10 +4,11 @@ use super::{Control, placement::UploadRequirements, room_from_trash::deadline};
 use crate::{
     control::NewMaterial,
     core::{
-        command::Command,
-        materials::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec},
-        placement::node_preference::NodePreference,
-        standby::commands::StandbyCommand,
+        data::{
+            commands::{command::Command, standby::StandbyCommand},
+            records::materials::{MaterialRecord, lineage::Lineage, spec::MaterialSpec},
+        },
+        storage::placement::node_preference::NodePreference,
     },
 };
 use microtome_proto::{Code, MaterialId, Problem, material::StorageOptions};

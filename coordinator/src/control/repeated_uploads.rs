@@ -7,20 +7,25 @@ use super::{
     unreadable,
 };
 use crate::core::{
-    archive::commands::ArchiveCommand,
-    arrivals::{commands::ArrivalCommand, records::UnsettledUploads, repeats::current_upload, settle::Comparison},
-    background::records::{Job, JobKind},
-    command::Command,
-    materials::records::{MaterialRecord, Materials},
-    nodes::records::Nodes,
-    second_copies::standing::Standing,
-    spaces::records::MaterialsByHash,
-    standby::records::is_standby,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    answers::standing::Standing,
+    data::{
+        commands::{
+            archive::ArchiveCommand,
+            arrivals::{ArrivalCommand, Comparison},
+            command::Command,
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            arrivals::UnsettledUploads,
+            background::{Job, JobKind},
+            materials::{MaterialRecord, Materials},
+            nodes::Nodes,
+            space_files::MaterialsByHash,
+        },
+        state::reader::TableReader as _,
     },
-    view_context::ClusterSnapshot,
+    laboratory::arrivals::repeats::current_upload,
+    storage::{cluster::role::is_standby, nodes::snapshot::ClusterSnapshot},
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{

@@ -3,9 +3,14 @@
 use super::{Control, unreadable};
 use crate::core::{
     apply::apply,
-    command::{Actor, Command, Proposal},
-    deletions::room::{Demand, for_upload, has_room_to_give},
-    outcome::Outcome,
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            outcome::Outcome,
+        },
+        records::actor::Actor,
+    },
+    storage::trash::room::{Demand, for_upload, has_room_to_give},
 };
 use microtome_proto::{Code, NodeId, Problem, Timestamp, node::Candidate};
 use parking_lot::Mutex;

@@ -4,24 +4,32 @@ use super::Control;
 use crate::{
     control::leader_timer::LeaderTimer,
     core::{
-        access::Action,
-        background::records::{Failure, Job},
-        batches::selection::BatchSelection,
-        command::Command,
-        listing::pagination::PresentError,
-        pipelines::commands::{PipelineCommand, ScheduledAction},
-        recovery::review::restore_state,
-        runs::lost_rights::stopped,
-        schedules::{
-            due::{due, is_missed, next, prepare, scheduled_action},
-            obstacles::{
-                CLOCK_CORRECTED, MISSED, failing_runs, has_lost_its_owner, is_obstacle, is_too_far_ahead, lacks_node,
+        compute::{
+            batches::selection::BatchSelection,
+            runs::lost_rights::stopped,
+            schedules::{
+                due::{due, is_missed, next, prepare, scheduled_action},
+                obstacles::{
+                    CLOCK_CORRECTED, MISSED, failing_runs, has_lost_its_owner, is_obstacle, is_too_far_ahead,
+                    lacks_node,
+                },
             },
-            owed::HandledArrivals,
-            records::{ScheduleRecord, Schedules},
+            selection::Selected,
         },
-        selection::Selected,
-        state::reader::{StateError, TableReader as _},
+        data::{
+            commands::{
+                command::Command,
+                pipelines::{PipelineCommand, ScheduledAction},
+            },
+            encoding::stored_records::StateError,
+            records::{
+                background::{Failure, Job},
+                schedules::{HandledArrivals, ScheduleRecord, Schedules},
+            },
+            state::{pagination::PresentError, reader::TableReader as _},
+        },
+        people::access::Action,
+        safekeeping::recovery::review::restore_state,
     },
 };
 use microtome_proto::{ScheduleId, Timestamp};

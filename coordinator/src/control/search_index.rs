@@ -3,19 +3,21 @@
 use crate::{
     control::Control,
     core::{
-        access::{Action, Subject},
-        accounts::records::Cases,
-        batches::selection::BatchSelection,
-        listing::pagination::PresentError,
-        materials::records::Materials,
-        runs::records::Runs,
-        search::{
+        compute::{
+            batches::selection::BatchSelection,
+            selection::{Selected, Selector},
+        },
+        data::{
+            encoding::stored_records::{StateError, Table as _},
+            records::{cases::Cases, materials::Materials, runs::Runs},
+            state::pagination::PresentError,
+        },
+        laboratory::search::{
             index::{SOURCE_TABLES, SearchIndex},
             searched_fields::SearchedFields,
             visible::VisibleIndex,
         },
-        selection::{Selected, Selector},
-        state::reader::{StateError, Table as _},
+        people::access::{Action, Subject},
     },
     store::{snapshot_format::Record, state::State},
 };

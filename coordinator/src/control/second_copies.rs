@@ -2,14 +2,13 @@
 
 use super::{Control, placement::TRIES_MAX, reservations::ReserveError, room_from_trash::Choice};
 use crate::core::{
-    command::Command,
-    materials::{records::Materials, spec::MaterialSpec},
-    second_copies::{
-        choice::{SecondNode, Wanted},
-        commands::SecondCopyCommand,
-        standing::Standing,
+    answers::standing::Standing,
+    data::{
+        commands::{command::Command, second_copies::SecondCopyCommand},
+        records::materials::{Materials, spec::MaterialSpec},
+        state::reader::TableReader as _,
     },
-    state::reader::TableReader as _,
+    storage::second_copies::choice::{SecondNode, Wanted},
 };
 use microtome_proto::{Code, MaterialId, NodeId, Problem, protocol::TWO_COPIES, wording};
 use std::time::Duration;

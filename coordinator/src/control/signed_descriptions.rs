@@ -2,11 +2,17 @@
 
 use super::Control;
 use crate::core::{
-    command::{Actor, Command},
-    materials::records::{MaterialRecord, Materials},
-    recovery::{commands::RecoveryCommand, descriptions::changes, unsigned::FoundDescription},
+    data::{
+        commands::{command::Command, recovery::RecoveryCommand},
+        records::{
+            actor::Actor,
+            materials::{MaterialRecord, Materials},
+        },
+        state::reader::TableReader as _,
+    },
+    safekeeping::recovery::descriptions::changes,
+    storage::nodes::observations::unsigned_descriptions::FoundDescription,
 };
-use microtome_core::state::reader::TableReader as _;
 use microtome_proto::{
     MaterialId, Problem,
     recovery::{FoundMaterial, RECOVERY_PAGE_MAX, RecoveryPage, VersionedDescription},

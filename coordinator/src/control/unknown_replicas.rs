@@ -6,13 +6,16 @@
 use super::{Control, placement::unexpected, unreadable};
 use crate::core::{
     apply::apply,
-    cluster::records::Meta,
-    command::{Actor, Command, Proposal},
-    materials::{records::Materials, tombstones::DeletedMaterials},
-    nodes::records::Nodes,
-    outcome::Outcome,
-    recovery::commands::{Adoption, RecoveryCommand},
-    state::reader::{StateError, TableReader as _},
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            outcome::Outcome,
+            recovery::{Adoption, RecoveryCommand},
+        },
+        encoding::stored_records::StateError,
+        records::{actor::Actor, cluster::Meta, materials::Materials, nodes::Nodes, tombstones::DeletedMaterials},
+        state::reader::TableReader as _,
+    },
 };
 use futures_util::future::join_all;
 use microtome_proto::{

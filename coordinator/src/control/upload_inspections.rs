@@ -1,15 +1,16 @@
 //! Has nodes read each new upload once, so that lists can tell slides from damaged and other files.
 
 use super::{Control, leader_timer::LeaderTimer};
-use crate::core::{
-    background::records::{Job, JobKind},
-    command::Command,
-    materials::records::{Materials, PendingInspections},
+use crate::core::data::{
+    commands::command::Command,
+    records::{
+        background::{Job, JobKind},
+        materials::{Materials, PendingInspections},
+    },
     state::reader::TableReader as _,
 };
 use futures_util::{StreamExt as _, stream};
 use microtome_proto::{MaterialId, internal::Inspection};
-
 use std::{sync::Arc, time::Duration};
 use tokio_util::sync::CancellationToken;
 

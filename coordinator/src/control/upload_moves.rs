@@ -7,9 +7,8 @@ use super::{
     room_from_trash::deadline,
 };
 use crate::core::{
-    placement::{absent_receiver, node_preference::NodePreference},
-    replicas::records::IncomingReplicas,
-    state::{key_encoding, reader::TableReader as _},
+    data::{encoding::key_encoding, records::materials::replicas::IncomingReplicas, state::reader::TableReader as _},
+    storage::placement::{absent_receiver, node_preference::NodePreference},
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, Problem, node::Candidate};
 use std::time::Duration;

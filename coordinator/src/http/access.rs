@@ -5,12 +5,12 @@ use super::{App, leader_forwarding, validate::bad_request};
 use crate::{
     control::unreadable,
     core::{
-        access::{Action, Resource, Subject, decide},
-        batches::records::Batches,
-        command::Actor,
-        materials::records::Materials,
-        runs::records::Runs,
-        state::reader::{StateError, StateReader, Table, TableReader as _},
+        data::{
+            encoding::stored_records::{StateError, Table},
+            records::{actor::Actor, batches::Batches, materials::Materials, runs::Runs},
+            state::reader::{StateReader, TableReader as _},
+        },
+        people::access::{Action, Resource, Subject, decide},
     },
 };
 use axum::{

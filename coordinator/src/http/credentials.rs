@@ -3,12 +3,14 @@
 use super::App;
 use crate::{
     core::{
-        access::{Scope, Subject},
-        accounts::{
-            owners::owner_of,
-            records::{Revoked, Sessions, UserRecord, Users},
+        data::{
+            records::accounts::{Revoked, Sessions, UserRecord, Users},
+            state::reader::TableReader as _,
         },
-        state::reader::TableReader as _,
+        people::{
+            access::{Scope, Subject},
+            owners::owner_of,
+        },
     },
     http::access::forbidden,
 };

@@ -2,19 +2,20 @@
 //!
 //! Events are built when they are sent, so those of a resumed stream follow the listener's present rights.
 
-use super::{App, Shared, audit::clinical_data::Reader, response_url_rewriting::HasAddresses};
+use super::{App, Shared, response_url_rewriting::HasAddresses};
 use crate::{
     change_broadcast::{ChangePosition, ChangedObject},
     core::{
-        access::{Action, Resource, Subject},
-        accounts::records::Cases,
-        batches::records::Batches,
-        cluster::{create_or_restore::founding, records::Meta},
-        materials::records::Materials,
-        runs::records::Runs,
-        state::reader::{StateError, StateReader, TableReader as _},
-        worklist::views::name_if_allowed,
+        answers::worklist::name_if_allowed,
+        data::{
+            encoding::stored_records::StateError,
+            records::{batches::Batches, cases::Cases, cluster::Meta, materials::Materials, runs::Runs},
+            state::reader::{StateReader, TableReader as _},
+        },
+        people::access::{Action, Resource, Subject},
+        storage::cluster::create_or_restore::founding,
     },
+    http::safekeeping::audit::clinical_data::Reader,
     raft::Leader,
 };
 use axum::{

@@ -1,9 +1,9 @@
 //! Lets one request change all that it names or nothing, and only the version that its sender has seen.
 
 use crate::{
-    core::{
-        command::{Actor, Command},
-        versions::Edited,
+    core::data::{
+        commands::{command::Command, edited::Edited},
+        records::actor::Actor,
     },
     http::{App, validate::bad_request},
 };

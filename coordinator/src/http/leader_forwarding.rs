@@ -1,7 +1,7 @@
 //! Forwarding of requests from followers to the leader.
 
-use super::{Shared, relay::HOLDERS};
-use crate::raft::Leader;
+use super::Shared;
+use crate::{http::storage::relay::HOLDERS, raft::Leader};
 use axum::{
     body::Body,
     extract::{Request, State},

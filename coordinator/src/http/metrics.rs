@@ -3,10 +3,9 @@
 
 use super::App;
 use crate::core::{
-    background::records::JobRecord,
-    cluster::statistics::{NodeStatistics, PendingWork, pending_work},
-    state::reader::StateError,
-    view_context::ClusterSnapshot,
+    answers::statistics::{NodeStatistics, PendingWork, pending_work},
+    data::{encoding::stored_records::StateError, records::background::JobRecord},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_incoming_http::{Gauges, Metrics};
 use microtome_proto::{

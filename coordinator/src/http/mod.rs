@@ -6,51 +6,24 @@
 //! Any coordinator accepts any request and forwards it to the leader if necessary (see [`leader_forwarding`]).
 
 mod access;
-mod accounts;
-mod annotations;
-mod archives;
-mod audit;
-mod batches;
-mod cluster;
+mod compute;
 mod credentials;
-mod deletions;
-mod downloads;
 mod events;
-mod grants;
-mod intake;
-mod internal;
 mod joint_changes;
 mod json_lines;
+mod laboratory;
 mod leader_forwarding;
-mod materials;
 mod metrics;
-mod nodes;
 mod openapi;
-mod pipelines;
+mod people;
 mod public_urls;
-mod recovery;
-mod relay;
 mod repeatable_request;
 mod response_url_rewriting;
-mod retention;
 mod router;
-mod runs;
-mod s3;
-mod search;
-mod shares;
-mod sites;
-mod sources;
-mod spaces;
+mod safekeeping;
 mod spool;
-mod standby;
-mod studies;
-mod swift;
-mod teams;
-mod tes;
-mod uploads;
-mod users;
+mod storage;
 mod validate;
-mod worklist;
 
 pub(crate) use router::router;
 
@@ -58,24 +31,24 @@ use crate::{
     Config,
     control::{Control, alerts::AlertMonitor, unreadable},
     core::{
-        listing::pagination::PresentError,
-        standby::kinds::MIRRORED_TABLES,
-        state::{
-            journal::Journal,
-            reader::{StateError, StateReader},
+        changes::standby::kinds::MIRRORED_TABLES,
+        data::{
+            encoding::stored_records::StateError,
+            state::{journal::Journal, pagination::PresentError, reader::StateReader},
         },
-        view_context::ClusterSnapshot,
+        storage::nodes::snapshot::ClusterSnapshot,
     },
     login::{AttemptLimiter, Passwords},
     raft::RaftGroup,
 };
-use accounts::registration;
-use materials::idempotency_locks;
+use laboratory::shares;
 use microtome_incoming_http::{Auth, Tls, tls::TlsError};
 use microtome_proto::{Code, Problem, internal::RecentAccesses};
 use parking_lot::Mutex;
+use people::{accounts::registration, users::activity_and_provider_accounts};
+use safekeeping::audit;
 use std::sync::Arc;
-use users::activity_and_provider_accounts;
+use storage::{materials::idempotency_locks, relay};
 
 /// State shared by all handlers.
 pub(crate) struct App {

@@ -1,7 +1,7 @@
 //! Maps the servers' internal base URLs to the public ones that clients use.
 
 use super::{App, leader_forwarding::ENTRY_COORDINATOR};
-use crate::core::{nodes::records::Nodes, state::reader::TableReader as _};
+use crate::core::data::{records::nodes::Nodes, state::reader::TableReader as _};
 use axum::{
     extract::Request,
     http::{Extensions, HeaderMap, HeaderValue, header},

@@ -5,8 +5,11 @@
 
 use super::{App, validate};
 use crate::core::{
-    command::{Actor, Command},
-    idempotency::{RecentRequest, recent_request},
+    data::{
+        commands::command::Command,
+        records::{actor::Actor, requests::RecentRequest},
+    },
+    storage::idempotency::recent_request,
 };
 use axum::http::HeaderMap;
 use microtome_incoming_http::auth::Caller;

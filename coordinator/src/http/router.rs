@@ -2,20 +2,30 @@
 
 use super::{
     App, access,
-    audit::{
-        self,
-        clinical_data::{self, Gives},
-    },
-    internal::{self, raft},
     leader_forwarding::{self, Forwarding},
-    materials::former_ids,
     metrics,
     openapi::{self, route_declaration::Operation, tags},
-    pipelines, recovery, relay, s3, shares,
-    spaces::{migrated_url_redirects, put_file},
-    swift, tes, uploads,
 };
-use crate::http::access::Requires;
+use crate::http::{
+    access::Requires,
+    compute::{pipelines, tes},
+    laboratory::{shares, sources::node_calls},
+    safekeeping::{
+        audit::{
+            self,
+            clinical_data::{self, Gives},
+        },
+        recovery,
+    },
+    storage::{
+        internal::{self, raft},
+        materials::former_ids,
+        relay::{entry, members},
+        s3,
+        spaces::{migrated_url_redirects, put_file},
+        swift, uploads,
+    },
+};
 use axum::{
     Router,
     extract::Request,
@@ -40,7 +50,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
         "/internal/v1/admissions",
         admission.route_layer(from_fn_with_state(app.tls.clone(), microtome_incoming_http::tls::require_tls)),
     );
-    open = open.route(CHECK_PATH, get(relay::check_mark));
+    open = open.route(CHECK_PATH, get(members::check_mark));
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
         let declared = Arc::new(operation.declared_parts());
@@ -85,7 +95,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     Router::new()
         .fallback_service(tracer.instrument(all))
         .layer(from_fn_with_state(Arc::clone(app), former_ids::follow))
-        .layer(from_fn_with_state(Arc::clone(app), relay::middleware))
+        .layer(from_fn_with_state(Arc::clone(app), entry::middleware))
 }
 
 type Route = MethodRouter<Arc<App>>;
@@ -146,7 +156,7 @@ fn internal_routes(app: &Arc<App>) -> Router {
         .route("/internal/v1/shares/resolve", post(shares::links::resolve))
         .route("/internal/v1/accesses", post(audit::handlers::record_accesses))
         .route("/internal/v1/nodes/{id}/credential", post(internal::node_credentials::renew))
-        .route("/internal/v1/nodes/{id}/sources", post(super::sources::node_calls::answer))
+        .route("/internal/v1/nodes/{id}/sources", post(node_calls::answer))
         .route("/internal/v1/nodes/{id}/tickets", post(internal::node_credentials::ticket))
         .route("/internal/v1/materials/{id}/redirect", post(internal::node_credentials::redirect_token))
         .route("/internal/v1/join/uses", post(internal::join::record_use))
@@ -169,7 +179,7 @@ async fn no_store(request: Request, next: Next) -> Response {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::access::Action;
+    use crate::core::people::access::Action;
     use std::collections::BTreeMap;
 
     #[test]

@@ -1,6 +1,6 @@
 //! Invitation tokens: an invitation id and 256 random bits. The cluster state only stores their hash.
 
-use crate::core::accounts::registration_and_removal_commands::InvitationPass;
+use crate::core::data::commands::registration_and_removal::InvitationPass;
 use microtome_proto::{InvitationId, account::Confidential};
 
 /// A new token with its id and hash.

@@ -2,7 +2,7 @@
 //!
 //! Unknown and disabled users are checked against a dummy hash, so the response time reveals nothing.
 
-use crate::core::accounts::records::StoredPasswordHash;
+use crate::core::data::records::accounts::StoredPasswordHash;
 use argon2::{
     Algorithm, Argon2, Params, PasswordHash, PasswordHasher as _, PasswordVerifier as _, Version,
     password_hash::SaltString,

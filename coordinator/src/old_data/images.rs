@@ -7,9 +7,11 @@ use crate::{
         upload_inspections::{BATCH_LEN, POLL_INTERVAL, inspect_all},
     },
     core::{
-        background::records::Job,
-        materials::{pending_inspections::is_pending, records::Materials},
-        state::reader::TableReader as _,
+        data::{
+            records::{background::Job, materials::Materials},
+            state::reader::TableReader as _,
+        },
+        storage::materials::pending_inspections::is_pending,
     },
 };
 use tokio_util::sync::CancellationToken;

@@ -6,7 +6,7 @@
 //! the first command of its log.
 
 use crate::{
-    core::command::{Command, Proposal},
+    core::data::commands::command::{Command, Proposal},
     raft::{RaftGroup, RaftUnavailable},
 };
 use microtome_proto::{

@@ -14,7 +14,7 @@
 //! then [catches up](super::catch_up).
 
 use super::{RaftGroup, types::LogId};
-use crate::{CoordinatorError, core::calls::CallReport};
+use crate::{CoordinatorError, core::storage::calls::CallReport};
 use microtome_proto::{ClusterId, CoordinatorId};
 use openraft::{
     BasicNode,

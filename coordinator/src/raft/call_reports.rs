@@ -2,10 +2,9 @@
 //! and to a client that finds no leader.
 
 use super::RaftGroup;
-use crate::core::calls::{
-    CallReport,
-    verdicts::{BrokenLink, Witness},
-    wording,
+use crate::core::storage::{
+    calls::{CallReport, verdicts::Witness, wording},
+    nodes::observations::call_verdicts::BrokenLink,
 };
 use microtome_proto::{
     CoordinatorId,

@@ -16,12 +16,16 @@ use super::{
 use crate::{
     change_broadcast::ChangeBroadcast,
     core::{
-        audit::{command_events::describe, events::AuditEvent},
-        cluster::{create_or_restore::founding, records::Meta},
-        command::{Actor, Command, Proposal},
-        outcome::Outcome,
-        replicas::survey::ChangedMaterials,
-        state::reader::{StateReader, TableReader as _},
+        data::{
+            commands::{
+                command::{Command, Proposal},
+                outcome::Outcome,
+            },
+            records::{actor::Actor, cluster::Meta},
+            state::reader::{StateReader, TableReader as _},
+        },
+        safekeeping::audit::{command_events::describe, events::AuditEvent},
+        storage::{cluster::create_or_restore::founding, replicas::survey::ChangedMaterials},
     },
     old_data::migration::Migration,
     store::{

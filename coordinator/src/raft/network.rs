@@ -67,7 +67,7 @@ pub(crate) struct Peers {
     pub(super) addresses: Addresses,
     pub(crate) node_calls: Arc<CallLog>,
     cluster: Mutex<Option<ClusterId>>,
-    /// See [`FoundingRecord::lineage`](crate::core::cluster::create_or_restore::FoundingRecord::lineage); none while it is not known.
+    /// See [`FoundingRecord::lineage`](crate::core::data::records::cluster::FoundingRecord::lineage); none while it is not known.
     lineage: OnceLock<Option<String>>,
     /// This coordinator's protocol version.
     pub(crate) protocol: u32,

@@ -1,12 +1,12 @@
 //! Calls each other coordinator once a second, on a new connection. The answers say whom those can call.
 //!
 //! With that, a coordinator finds the others at [new addresses](super::addresses), and
-//! sees to it that [one that can be called leads](crate::core::calls::leadership).
+//! sees to it that [one that can be called leads](crate::core::storage::calls::leadership).
 
 use super::{RaftGroup, RaftUnavailable, bootstrap::RaftStatus, types::Vote};
 use crate::{
     config::is_base_url,
-    core::calls::{CallReport, leadership::Surroundings},
+    core::storage::calls::{CallReport, leadership::Surroundings},
 };
 use futures_util::{
     StreamExt as _,

@@ -7,7 +7,10 @@ use super::{group_startup::OpenStore, initial_snapshot::write_first_snapshot, st
 use crate::{
     CoordinatorError,
     change_broadcast::ChangeBroadcast,
-    core::state::reader::{StateChange, StateError, StateReader},
+    core::data::{
+        encoding::stored_records::StateError,
+        state::reader::{StateChange, StateReader},
+    },
     store::{StoreError, folder::DataFolder},
 };
 use microtome_proto::CoordinatorId;

@@ -1,7 +1,7 @@
 //! Rewrites the data folder after an erasure, because the log, the older snapshot and sled still have what was erased.
 
 use super::RaftGroup;
-use crate::core::{cluster::records::Meta, state::reader::TableReader as _};
+use crate::core::data::{records::cluster::Meta, state::reader::TableReader as _};
 use std::{
     convert::Infallible,
     io,

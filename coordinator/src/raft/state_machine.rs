@@ -3,7 +3,7 @@
 use super::types::{AppliedPosition, Entry, LogId, SnapshotMeta, StoredMembership, TypeConfig};
 use crate::{
     change_broadcast::{ChangeBroadcast, affected_objects},
-    core::{apply::apply, outcome::Outcome, replicas::survey::ChangedMaterials},
+    core::{apply::apply, data::commands::outcome::Outcome, storage::replicas::survey::ChangedMaterials},
     store::{
         snapshot_folder::Snapshots,
         snapshot_format::{Snapshot, SnapshotHeader},

@@ -9,9 +9,12 @@ use super::{
 };
 use crate::{
     Config,
-    core::{
-        command::{Command, Proposal},
-        nodes::{commands::NodeRegistration, records::Nodes},
+    core::data::{
+        commands::{
+            command::{Command, Proposal},
+            nodes::NodeRegistration,
+        },
+        records::nodes::Nodes,
         state::reader::{MemoryState, TableReader as _},
     },
     old_data::whole_state::write_whole_state,

@@ -1,6 +1,6 @@
 //! The openraft type configuration.
 
-use crate::core::{command::Proposal, outcome::Outcome};
+use crate::core::data::commands::{command::Proposal, outcome::Outcome};
 use serde::{Deserialize, Serialize};
 
 openraft::declare_raft_types!(

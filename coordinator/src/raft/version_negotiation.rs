@@ -3,7 +3,11 @@
 use super::RaftGroup;
 use crate::{
     CoordinatorError,
-    core::{cluster::records::Meta, command::Command, outcome::Outcome, state::reader::TableReader as _},
+    core::data::{
+        commands::{command::Command, outcome::Outcome},
+        records::cluster::Meta,
+        state::reader::TableReader as _,
+    },
 };
 use futures_util::future::join_all;
 use microtome_proto::{Code, CoordinatorId, protocol};

@@ -3,9 +3,12 @@
 //! When a zone fails, the planner reads millions of records. Only the changes since the last snapshot have to be copied, but
 //! that is still too slow for every read.
 
-use crate::core::{
-    nodes::directory::NodeDirectory,
-    state::reader::{ScanEntry, StateError, StateReader},
+use crate::core::data::{
+    encoding::stored_records::StateError,
+    state::{
+        node_directory::NodeDirectory,
+        reader::{ScanEntry, StateReader},
+    },
 };
 use parking_lot::MappedRwLockReadGuard;
 use std::{

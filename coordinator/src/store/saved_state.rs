@@ -9,7 +9,7 @@ use super::{
     snapshot_format::Record,
 };
 use crate::{
-    core::state::transaction::Changes,
+    core::data::state::transaction::Changes,
     old_data::whole_state::{self, WholeState},
 };
 use std::{

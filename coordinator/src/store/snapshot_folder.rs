@@ -255,7 +255,7 @@ fn files(folder: &Path) -> io::Result<Vec<PathBuf>> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::core::state::reader::StateReader as _;
+    use crate::core::data::state::reader::StateReader as _;
     use std::{io::Read as _, os::unix::fs::FileExt as _};
 
     fn write(snapshots: &Snapshots, index: u64, records: u64) -> Snapshot {

@@ -4,7 +4,10 @@
 //! Everything else is left to the page cache.
 
 use super::snapshot_format::{damaged, read_encoded_record, split_record};
-use crate::core::state::reader::{ScanEntry, StateError, StateReader, has_prefix};
+use crate::core::data::{
+    encoding::stored_records::StateError,
+    state::reader::{ScanEntry, StateReader, has_prefix},
+};
 use parking_lot::Mutex;
 use std::{
     fmt,

@@ -9,11 +9,12 @@ use super::{
     snapshot_folder::Snapshots,
     snapshot_format::{Record, Snapshot, SnapshotHeader},
 };
-use crate::core::{
-    nodes::directory::NodeDirectory,
+use crate::core::data::{
+    encoding::stored_records::StateError,
     state::{
         journal::Journal,
-        reader::{ScanEntry, SharedState, StateChange, StateError, StateReader},
+        node_directory::NodeDirectory,
+        reader::{ScanEntry, SharedState, StateChange, StateReader},
         transaction::{Changes, scan_with_changes},
     },
 };

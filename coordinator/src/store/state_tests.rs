@@ -1,7 +1,7 @@
 //! The state across snapshots, saving and damage.
 
 use super::*;
-use crate::{core::state::reader::MemoryState, store::saved_state::SavedState};
+use crate::{core::data::state::reader::MemoryState, store::saved_state::SavedState};
 use proptest::prelude::*;
 use std::{fs, os::unix::fs::FileExt as _};
 

@@ -1,9 +1,9 @@
 //! Submitting, assigning, reporting and cancelling runs over HTTP.
 
 use crate::common::{FakeNode, SeedState, Server, code, eventually, http, read, ready, send};
-use microtome_coordinator::core::{
-    command::Command,
-    runs::{commands::NewRun, records::RunOptions},
+use microtome_coordinator::core::data::{
+    commands::{command::Command, runs::NewRun},
+    records::runs::RunOptions,
 };
 use microtome_proto::{
     RunId, Timestamp,

@@ -3,11 +3,15 @@
 use super::SimulatedCluster;
 use crate::repair_simulation::simulated_nodes::VirtualNode;
 use microtome_coordinator::core::{
-    materials::records::{MaterialRecord, Materials},
-    nodes::records::Nodes,
-    plan_context::PlannerLimits,
-    replicas::records::IncomingReplicas,
-    state::reader::{StateError, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials, replicas::IncomingReplicas},
+            nodes::Nodes,
+        },
+        state::reader::TableReader as _,
+    },
+    storage::nodes::plan_context::PlannerLimits,
 };
 use microtome_proto::{NodeId, node::Availability};
 use std::collections::BTreeMap;

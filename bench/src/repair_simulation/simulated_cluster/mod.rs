@@ -8,28 +8,29 @@ use super::{
     metrics::{DiskUtilisation, Tally},
     simulated_nodes::{BANDWIDTH, CompletedClone, Pull, VirtualNode, advance},
 };
-use crate::{
-    large_state_generator,
-    large_state_generator::{ClusterSize, url},
-};
+use crate::large_state_generator::{self, ClusterSize, url};
 use microtome_coordinator::core::{
+    answers::orders::orders,
     apply::apply,
-    command::{Command, Proposal},
-    materials::records::{MaterialRecord, Materials},
-    nodes::{
-        observations::{HeartbeatTimeouts, Observations},
-        orders::orders,
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            outcome::Outcome,
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::materials::{MaterialRecord, Materials, replicas::ReplicasByNode},
+        state::reader::{MemoryState, TableReader as _},
     },
-    outcome::Outcome,
-    placement::room::assigned_bytes,
     plan::plan,
-    plan_context::PlannerLimits,
-    replicas::{planner_cache::PlannerCache, records::ReplicasByNode, survey::ChangedMaterials},
-    state::{
-        key_encoding,
-        reader::{MemoryState, StateError, TableReader as _},
+    storage::{
+        nodes::{
+            observations::{HeartbeatTimeouts, Observations},
+            plan_context::PlannerLimits,
+            snapshot::ClusterSnapshot,
+        },
+        placement::room::assigned_bytes,
+        replicas::{planner_cache::PlannerCache, survey::ChangedMaterials},
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, Timestamp, internal::Order, limits::ORDERS_MAX, material::ReplicaState,

@@ -5,15 +5,11 @@ use crate::{
     large_state_generator::{registration, url},
     repair_simulation::simulated_nodes::VirtualNode,
 };
-use microtome_coordinator::core::{
-    command::Command,
-    materials::records::Materials,
-    outcome::Outcome,
-    replicas::records::ReplicasByNode,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-    },
+use microtome_coordinator::core::data::{
+    commands::{command::Command, outcome::Outcome},
+    encoding::{key_encoding, stored_records::StateError},
+    records::materials::{Materials, replicas::ReplicasByNode},
+    state::reader::TableReader as _,
 };
 use microtome_proto::node::Scheduling;
 use std::collections::BTreeMap;

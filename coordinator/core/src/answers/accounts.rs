@@ -1,20 +1,30 @@
 //! API representations of users, teams and cases.
 
-use super::records::{
-    CaseRecord, Cases, CasesOfTeam, SessionRecord, Sessions, SessionsOfUser, TeamRecord, Teams, TeamsOfUser,
-    UserRecord, Users, UsersByName,
-};
 use crate::{
-    access::Subject,
-    cluster::records::Meta,
-    holds,
-    listing::pagination::{PresentError, filtered_page, page, page_within},
-    spaces::records::CaseOrSpace,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    answers::{holds, scopes::page_of_merged},
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table},
+        },
+        records::{
+            accounts::{
+                SessionRecord, Sessions, SessionsOfUser, TeamRecord, Teams, TeamsOfUser, UserRecord, Users, UsersByName,
+            },
+            cases::{CaseRecord, Cases, CasesOfTeam},
+            cluster::Meta,
+            spaces::CaseOrSpace,
+        },
+        state::{
+            pagination::{PresentError, after, filtered_page, page, page_within},
+            reader::TableReader as _,
+        },
     },
-    view_context::ClusterSnapshot,
+    people::access::{
+        question::{Action, Resource},
+        subject::Subject,
+    },
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     CaseId, LastingId, SessionId, TeamId, UserId,
@@ -132,7 +142,7 @@ impl ClusterSnapshot<'_> {
         let cluster = self.cluster_id()?;
         let Some(record) = record else { return Ok(None) };
         let mut case = present_case(&cluster, id.clone(), record);
-        case.hold = holds::views::summary(self.view, &CaseOrSpace::Case(id.clone()))?;
+        case.hold = holds::summary(self.view, &CaseOrSpace::Case(id.clone()))?;
         Ok(Some(case))
     }
 
@@ -213,5 +223,25 @@ fn present_case(cluster: &str, id: CaseId, record: CaseRecord) -> Case {
         idle_expires_in_s: record.idle_expires_in_s,
         hold: None,
         identity: Some(identity),
+    }
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the cases of the caller's teams, oldest first.
+    pub(crate) fn own_cases(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Case>, PresentError> {
+        let after = after::<Cases>(&[], query)?;
+        let mut ranges = Vec::new();
+        for team in self.teams_of(caller)? {
+            let (prefix, after) = (key_encoding::numbered(team.as_str()), after.clone().map(|case| (team, case)));
+            let sorted = |(_, case): &(TeamId, CaseId), (): &()| (Cases::encode(case), case.to_string());
+            ranges.push(self.walk::<CasesOfTeam>(prefix, after, sorted));
+        }
+        let (ids, next_cursor) =
+            page_of_merged(ranges, query, |id: &CaseId| caller.may(self.view, Action::Read, Resource::Case(id)))?;
+        let mut items = Vec::with_capacity(ids.len());
+        for id in ids {
+            items.extend(self.case(&id)?);
+        }
+        Ok(Page { items, next_cursor })
     }
 }

@@ -1,8 +1,8 @@
 //! The archive status of a material in the API.
 
 use crate::{
-    materials::records::{ArchiveStage, MaterialRecord},
-    nodes::observations::Observations,
+    data::records::materials::{ArchiveStage, MaterialRecord},
+    storage::nodes::observations::Observations,
 };
 use microtome_proto::{
     MaterialId,

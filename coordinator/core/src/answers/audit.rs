@@ -1,14 +1,18 @@
 //! Lists the audit log: first the entries in the cluster state, then those in files.
 
-use super::{
-    filters::AuditFilters,
-    names::Names,
-    records::{Audit, AuditFile, AuditFiles},
-};
 use crate::{
-    listing::pagination::{self, PresentError},
-    materials::records::Materials,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            audit::{Audit, AuditFile, AuditFiles},
+            materials::Materials,
+        },
+        state::{
+            pagination::{self, PresentError},
+            reader::{StateReader, TableReader as _},
+        },
+    },
+    safekeeping::audit::{filters::AuditFilters, names::Names},
 };
 use microtome_proto::{
     audit::{AuditFilter, ChainedEntry},

@@ -1,16 +1,29 @@
 //! API representation of batches.
 
-use super::records::{BatchRecord, Batches, RunsByBatch};
 use crate::{
-    access::{Action, Resource, Subject},
-    listing::pagination::{PresentError, filtered_page},
-    materials::records::Materials,
-    runs::{records::Runs, views::state_only},
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    answers::scopes::page_of_merged,
+    compute::runs::lookup::state_only,
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table},
+        },
+        records::{
+            batches::{BatchRecord, Batches, RunsByBatch},
+            listing::ListScope,
+            materials::Materials,
+            runs::Runs,
+        },
+        state::{
+            pagination::{PresentError, after, filtered_page},
+            reader::TableReader as _,
+        },
     },
-    view_context::ClusterSnapshot,
+    people::access::{
+        question::{Action, Resource},
+        subject::Subject,
+    },
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     BatchId, RunId,
@@ -131,4 +144,24 @@ pub(crate) fn seconds_left(BatchRecord { runs, created_at, last_end_at, backlog,
         return None;
     }
     Some((last_end_at.as_ref()?.millis_since(*created_at) * u64::from(runs.open())).div_ceil(1_000 * u64::from(ended)))
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the caller's batches.
+    pub(crate) fn own_batches(
+        &self,
+        caller: &Subject,
+        query: &PageQuery,
+        present: impl Fn(BatchId) -> Result<Option<Batch>, StateError>,
+    ) -> Result<Page<Batch>, PresentError> {
+        let after = after::<Batches>(&[], query)?.map(|id| Batches::encode(&id));
+        let owner = caller.owner();
+        let ranges = owner.iter().map(|owner| self.in_scope(ListScope::BatchesOf(owner), after.clone())).collect();
+        let (ids, next_cursor) = page_of_merged(ranges, query, |_: &BatchId| Ok(true))?;
+        let mut items = Vec::with_capacity(ids.len());
+        for id in ids {
+            items.extend(present(id)?);
+        }
+        Ok(Page { items, next_cursor })
+    }
 }

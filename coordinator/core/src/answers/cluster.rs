@@ -1,14 +1,13 @@
 //! Cluster totals.
 
-use super::records::Meta;
 use crate::{
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{encoding::stored_records::StateError, records::cluster::Meta, state::reader::TableReader as _},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::ClusterId;
 
 /// Data for `GET /v1/cluster`. Repair progress comes from
-/// [`PlannerCache::healing`](crate::replicas::planner_cache::PlannerCache::healing).
+/// [`PlannerCache::healing`](crate::storage::replicas::planner_cache::PlannerCache::healing).
 #[derive(Debug, Clone, Default, PartialEq)]
 pub struct Overview {
     /// None before the cluster was founded.

@@ -1,25 +1,27 @@
 //! Lists deletions, and the part of one that a caller may undo.
 
-use super::{
-    giving_way,
-    records::{DeletionRecord, Deletions, KeptCases, KeptFiles, KeptInPlace, KeptTotals},
-};
 use crate::{
-    access::{Action, Place, Resource, Subject},
-    accounts::{owners::subject_name, records::Cases},
-    listing::pagination::{PresentError, filtered_page, page_within},
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cases::Cases,
+            deletions::{DeletionRecord, Deletions, KeptCases, KeptFiles, KeptInPlace, KeptTotals},
+            materials::{MaterialRecord, Materials, state::FileState},
+            place::Place,
+            spaces::CaseOrSpace,
+        },
+        state::{
+            pagination::{PresentError, filtered_page, page_within},
+            reader::{StateReader, TableReader as _},
+        },
+        wording::time_in_words::time,
     },
-    search::patients::{mark_of, mark_of_announced},
-    spaces::records::CaseOrSpace,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    laboratory::search::patients::{mark_of, mark_of_announced},
+    people::{
+        access::{Action, Resource, Subject},
+        owners::subject_name,
     },
-    time_in_words::time,
-    view_context::ClusterSnapshot,
+    storage::{nodes::snapshot::ClusterSnapshot, trash::giving_way},
 };
 use microtome_proto::{
     CaseId, Code, DeletionId, MaterialId, Problem, Timestamp,
@@ -267,7 +269,7 @@ fn nothing_of(view: &dyn StateReader, at: Timestamp, id: &DeletionId) -> Result<
 pub struct Chosen {
     /// Inputs come before their results. Of several versions, the one that had the key last comes first, and gets it.
     pub removed: Vec<MaterialId>,
-    /// Those that [have no deletion yet](crate::old_data::hidden), in the same order.
+    /// Those that [have no deletion yet](crate::changes::old_data::hidden), in the same order.
     pub hidden: Vec<MaterialId>,
     /// In the order of the request, those whose keys the caller may take from other files.
     pub overwriting: Vec<MaterialId>,

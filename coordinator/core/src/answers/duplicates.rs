@@ -1,14 +1,16 @@
 //! Upload deduplication: finds an existing material with the same content.
 
-use super::records::{MaterialRecord, Materials};
 use crate::{
-    access::{Action, Resource, Subject},
-    retention::lifetime::Lifetime,
-    spaces::records::{FilesByKey, MaterialsByHash},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::{MaterialRecord, Materials},
+            space_files::{FilesByKey, MaterialsByHash},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
+    people::access::{Action, Resource, Subject},
+    safekeeping::retention::lifetime::Lifetime,
 };
 use microtome_proto::{MaterialId, Timestamp, material::StorageOptions};
 

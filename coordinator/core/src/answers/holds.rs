@@ -1,15 +1,21 @@
 //! Shows and lists holds.
 
-use super::records::{HoldRecord, PlaceHolds, SpreadingHolds};
 use crate::{
-    access::Subject,
-    accounts::records::Cases,
-    listing::pagination::{PresentError, filtered_page, page_within},
-    materials::records::Materials,
-    spaces::records::CaseOrSpace,
-    standby::records::is_standby,
-    state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::Cases,
+            holds::{PlaceHolds, SpreadingHolds},
+            materials::{Materials, holds::HoldRecord},
+            spaces::CaseOrSpace,
+        },
+        state::{
+            pagination::{PresentError, filtered_page, page_within},
+            reader::{StateReader, TableReader as _},
+        },
+    },
+    people::access::Subject,
+    storage::{cluster::role::is_standby, nodes::snapshot::ClusterSnapshot},
 };
 use microtome_proto::{
     Timestamp,

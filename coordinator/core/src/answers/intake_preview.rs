@@ -1,19 +1,25 @@
 //! Shows what a rule would do with the slides that are there already.
 
-use super::{
-    decision::decide,
-    plan::{Rules, covers, rule_for},
-    records::PendingIntake,
-    sources::{SlideReader, folder_of},
-    views::{is_waiting_list, rules},
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::case_numbers::case_with_number,
-    materials::records::{MaterialRecord, Materials, MaterialsByAge},
-    search::visible::VisibleIndex,
-    shares::file_tree::Found,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            intake::PendingIntake,
+            materials::{Found, MaterialRecord, Materials, MaterialsByAge},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::{
+        cases::numbers::case_with_number,
+        intake::{
+            case_files::{is_waiting_list, rules},
+            decision::decide,
+            plan::{Rules, covers, rule_for},
+            sources::{SlideReader, folder_of},
+        },
+        search::visible::VisibleIndex,
+    },
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{
     MaterialId, TeamId,

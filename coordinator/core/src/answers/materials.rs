@@ -1,32 +1,41 @@
 //! API representations of materials and their locations.
 
-use super::records::{MaterialRecord, Materials, MaterialsByAge};
 use crate::{
-    access::{Resource, Subject},
-    accounts::{owners::owner_name, records::MaterialsByCase},
-    archive::views::archive_status,
-    attributes::{
-        entries::{is_attached, shown_name},
-        visibility::VisibleAttributes,
+    answers::{archive::archive_status, scopes::page_of_merged, sources::in_source},
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table},
+        },
+        records::{
+            cases::MaterialsByCase,
+            deletions::KeptIds,
+            listing::ListScope,
+            materials::{MaterialRecord, Materials, MaterialsByAge, replicas::ReplicaRecord},
+            space_files::MaterialsBySpace,
+        },
+        state::{
+            pagination::{PresentError, after, filtered_page},
+            reader::TableReader as _,
+        },
     },
-    deletions::records::KeptIds,
-    listing::{
-        material_filter::MaterialFilter,
-        pagination::{PresentError, filtered_page},
+    laboratory::{
+        attributes::{
+            entries::{is_attached, shown_name},
+            visibility::VisibleAttributes,
+        },
+        listing::material_filter::MaterialFilter,
     },
-    nodes::{
+    people::{
+        access::{question::Resource, subject::Subject},
+        owners::owner_name,
+    },
+    safekeeping::retention::lifetime::Lifetime,
+    storage::nodes::{
         observations::Observations,
+        snapshot::ClusterSnapshot,
         status::{NodeStatus, NodeStatuses},
     },
-    replicas::records::ReplicaRecord,
-    retention::lifetime::Lifetime,
-    sources::views::in_source,
-    spaces::records::MaterialsBySpace,
-    state::{
-        key_encoding,
-        reader::{StateError, Table, TableReader as _},
-    },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     CaseId, MaterialId, NodeId,
@@ -258,16 +267,6 @@ impl ClusterSnapshot<'_> {
     }
 }
 
-impl ClusterSnapshot<'_> {
-    pub(crate) fn holder_statuses<'m>(
-        &self,
-        records: impl IntoIterator<Item = &'m MaterialRecord>,
-    ) -> Result<NodeStatuses<'_>, StateError> {
-        let nodes: Vec<&NodeId> = records.into_iter().flat_map(|record| self.observations.nodes_for(record)).collect();
-        NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)
-    }
-}
-
 fn present(
     id: MaterialId,
     record: MaterialRecord,
@@ -362,5 +361,33 @@ fn present(
         content: record.content,
         origin: record.origin,
         upload_url,
+    }
+}
+
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the materials that a non-administrator may read.
+    pub(crate) fn readable_materials(
+        &self,
+        caller: &Subject,
+        query: &PageQuery,
+    ) -> Result<Page<Material>, PresentError> {
+        let after = after::<MaterialsByAge>(&[], query)?;
+        let mut ranges = Vec::new();
+        if let Some(owner) = caller.owner() {
+            ranges.push(self.in_scope(ListScope::MaterialsOf(&owner), after.map(key_encoding::newest_first)));
+        }
+        for space in self.readable_spaces(caller)? {
+            let (prefix, after) = (key_encoding::text(&space), after.map(|sequence| (space, sequence)));
+            let sorted = |(_, sequence): &(String, u64), id: &MaterialId| {
+                (key_encoding::newest_first(*sequence), id.to_string())
+            };
+            ranges.push(self.walk::<MaterialsBySpace>(prefix, after, sorted));
+        }
+        for team in self.teams_of(caller)? {
+            ranges.push(self.in_scope(ListScope::MaterialsOfTeam(&team), after.map(key_encoding::newest_first)));
+        }
+        let mut filter = MaterialFilter::new(caller);
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id| filter.is_visible(self.view, id))?;
+        Ok(Page { items: self.present_materials(caller, ids)?, next_cursor })
     }
 }

@@ -1,30 +1,35 @@
 //! API representation of nodes.
 
-use super::{
-    disks,
-    records::{NodeRecord, NodeTotals, Nodes},
-    status::NodeStatuses,
-};
 use crate::{
-    listing::pagination::{PresentError, page},
-    materials::records::Materials,
-    replicas::{clone_throughput, records::IncomingReplicas},
-    runs::records::RunsOnNode,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::{
+                Materials,
+                replicas::{IncomingReplicas, NodeTotals},
+            },
+            nodes::{NodeRecord, Nodes},
+            runs::RunsOnNode,
+        },
+        state::{
+            pagination::{PresentError, page},
+            reader::TableReader as _,
+        },
     },
-    view_context::ClusterSnapshot,
+    storage::{
+        nodes::{snapshot::ClusterSnapshot, status::NodeStatuses},
+        replicas::clone_throughput,
+    },
 };
 use microtome_proto::{
-    NodeId, Timestamp,
-    disk::LostDisk,
+    NodeId,
     node::{Drain, IncomingCopy, Lifecycle, Node, Scheduling},
     page::{Page, PageQuery},
 };
 
 /// Copies that are listed for a node, and the transfers among which they are sought.
 const COPIES_LISTED: usize = 16;
+
 const TRANSFERS_EXAMINED: usize = 256;
 
 impl ClusterSnapshot<'_> {
@@ -119,14 +124,5 @@ impl ClusterSnapshot<'_> {
             bytes_per_s: outgoing.bytes_per_s,
             seconds_left: outgoing.seconds(bytes_left).filter(|_| bytes_left > 0),
         })
-    }
-}
-
-impl ClusterSnapshot<'_> {
-    pub(crate) fn lost_disks(&self, id: &NodeId, record: &NodeRecord) -> Vec<LostDisk> {
-        match self.observations.observation(id) {
-            Some(seen) => disks::lost(&record.disks, &seen.report.disks, seen.beat_at),
-            None => disks::lost(&record.disks, &[], Timestamp::from_millis(0)),
-        }
     }
 }

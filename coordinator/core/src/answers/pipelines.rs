@@ -1,14 +1,17 @@
 //! API representation of pipelines.
 
-use super::{
-    records::{PipelineRecord, Pipelines},
-    resolve::{expand_schema, no_parameters},
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    runs::records::Runs,
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    compute::pipelines::resolve::{expand_schema, no_parameters},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            pipelines::{PipelineRecord, Pipelines},
+            runs::Runs,
+        },
+        state::reader::TableReader as _,
+    },
+    people::access::{Action, Resource, Subject},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     PipelineId,

@@ -1,15 +1,16 @@
 //! API representations of rebalancing progress and previews.
 
-use super::{
-    Balance, TOLERANCE,
-    moves::{MoveLimits, MoveSearch},
-};
 use crate::{
-    cluster::records::Meta,
-    placement::room::Room,
-    replicas::{clone_throughput, clone_throughput::CloneRate},
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{encoding::stored_records::StateError, records::cluster::Meta, state::reader::TableReader as _},
+    storage::{
+        nodes::snapshot::ClusterSnapshot,
+        placement::room::Room,
+        rebalancing::{
+            Balance, TOLERANCE,
+            moves::{MoveLimits, MoveSearch},
+        },
+        replicas::clone_throughput::{self, CloneRate},
+    },
 };
 use microtome_proto::{
     NodeId,

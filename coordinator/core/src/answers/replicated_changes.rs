@@ -1,24 +1,30 @@
 //! Lists a space or a team's cases with the work on them: once in full, and from then on what the journal has.
 
-use super::records::Ties;
 use crate::{
-    access::{Action, Subject},
-    accounts::records::{Cases, CasesOfTeam},
-    annotations::records::{AnnotationTotals, AnnotationsById},
-    intake::records::Announcements,
-    listing::records::{InScope, ListScope},
-    materials::records::Materials,
-    spaces::records::{FilesByKey, MaterialsBySpace},
-    state::{
-        journal::{Journal, JournalPosition},
-        key_encoding,
-        reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
+    answers::worklist::{name_if_allowed, person},
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table as _, decode_record},
+        },
+        records::{
+            annotations::{AnnotationTotals, AnnotationsById},
+            cases::{Cases, CasesOfTeam},
+            intake::Announcements,
+            listing::{InScope, ListScope},
+            materials::Materials,
+            mirror_pages::JournalPosition,
+            second_sites::Ties,
+            space_files::{FilesByKey, MaterialsBySpace},
+            worklist::{NoteContent, NoteRecord, Notes, Notices, Topic},
+        },
+        state::{
+            journal::Journal,
+            reader::{StateReader, TableReader as _},
+        },
     },
-    view_context::ClusterSnapshot,
-    worklist::{
-        records::{NoteContent, NoteRecord, Notes, Notices, Topic},
-        views::{name_if_allowed, person},
-    },
+    people::access::{Action, Subject},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     CaseId, MaterialId,

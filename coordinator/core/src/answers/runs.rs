@@ -1,26 +1,42 @@
 //! API representation of runs.
 
-use super::{
-    large_regions::without_large_regions,
-    needs::{NeedsCache, RunNeeds},
-    readiness::{NotReady, eligible_nodes},
-    records::{RunOptions, RunRecord, Runs},
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    listing::pagination::{PresentError, filtered_page},
-    placement::room::Room,
-    plan_context::PlanContext,
-    results::{of_slide::ResultFinder, outdated::Judge},
-    runs::slots::RunSlots,
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    answers::scopes::page_of_merged,
+    compute::{
+        results::{of_slide::ResultFinder, outdated::Judge},
+        runs::{
+            large_regions::without_large_regions,
+            lookup::state_only,
+            needs::{NeedsCache, RunNeeds},
+            readiness::{NotReady, eligible_nodes},
+            slots::RunSlots,
+        },
+    },
+    data::{
+        encoding::stored_records::{StateError, Table},
+        records::{
+            listing::ListScope,
+            runs::{RunOptions, RunRecord, Runs},
+        },
+        state::{
+            pagination::{PresentError, after, filtered_page},
+            reader::TableReader as _,
+        },
+    },
+    people::access::{
+        question::{Action, Resource},
+        subject::Subject,
+    },
+    storage::{
+        nodes::{plan_context::PlanContext, snapshot::ClusterSnapshot},
+        placement::room::Room,
+    },
 };
 use microtome_proto::{
     MaterialId, RunId,
     internal::RunBeat,
     page::{Page, PageQuery},
-    run::{Progress, Run, RunState, SlideResult, Tails},
+    run::{Progress, Run, RunState, SlideResult},
 };
 
 impl ClusterSnapshot<'_> {
@@ -235,16 +251,26 @@ fn for_list(record: RunRecord) -> RunRecord {
     RunRecord { reason, parameters: without_large_regions(record.parameters), ..record }
 }
 
-/// Removes all that may come from a run's inputs. A run of a batch is named after its input.
-pub fn state_only(run: RunRecord) -> RunRecord {
-    let withheld = || "its results are withheld, because you may no longer read all its inputs".to_owned();
-    RunRecord {
-        name: run.pipeline.clone(),
-        parameters: serde_json::json!({}),
-        outputs: Vec::new(),
-        result: None,
-        logs: Tails::default(),
-        reason: if run.was_stopped() { run.reason.clone() } else { run.state.is_final().then(withheld) },
-        ..run
+impl<'a> ClusterSnapshot<'a> {
+    /// Lists the runs that the caller submitted or whose inputs the caller may all read.
+    pub(crate) fn readable_runs(&self, caller: &Subject, query: &PageQuery) -> Result<Page<Run>, PresentError> {
+        let after = after::<Runs>(&[], query)?.map(|id| Runs::encode(&id));
+        let mut ranges = Vec::new();
+        if let Some(owner) = caller.owner() {
+            ranges.push(self.in_scope(ListScope::RunsOf(&owner), after.clone()));
+            ranges.push(self.in_scope(ListScope::RunsOnMaterialsOf(&owner), after.clone()));
+        }
+        for space in self.readable_spaces(caller)? {
+            ranges.push(self.in_scope(ListScope::RunsInSpace(&space), after.clone()));
+        }
+        for team in self.teams_of(caller)? {
+            ranges.push(self.in_scope(ListScope::RunsOfTeam(&team), after.clone()));
+        }
+        let (ids, next_cursor) = page_of_merged(ranges, query, |id: &RunId| {
+            let record = self.view.get_record::<Runs>(id)?;
+            record.map_or(Ok(false), |record| caller.may(self.view, Action::See, Resource::Run(&record)))
+        })?;
+        let items = self.runs_by_id(caller, ids)?;
+        Ok(Page { items, next_cursor })
     }
 }

@@ -1,14 +1,17 @@
 //! API representation of schedules.
 
-use super::{
-    obstacles::RUNS_FAIL,
-    records::{ScheduleRecord, Schedules},
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    background::records::{Job, JobRecords, Severity},
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    compute::schedules::obstacles::RUNS_FAIL,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            background::{Job, JobRecords, Severity},
+            schedules::{ScheduleRecord, Schedules},
+        },
+        state::reader::TableReader as _,
+    },
+    people::access::{Action, Resource, Subject},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{ScheduleId, batch::Schedule};
 

@@ -1,15 +1,17 @@
 //! Tells the keeper of a source when to scan, what is known, and what to hash.
 
-use super::{
-    index::{FAILED, UNJUDGED, UNVERIFIED, WANTED, known},
-    records::{ScanNotes, SourceChecks, SourceFiles, SourceRecord},
-    work::has_work,
-};
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::{MaterialRecord, Materials},
+            sources::{ScanNotes, SourceChecks, SourceFiles, SourceRecord},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::sources::{
+        index::{FAILED, UNJUDGED, UNVERIFIED, WANTED, known},
+        work::has_work,
     },
 };
 use microtome_proto::{

@@ -1,18 +1,23 @@
 //! API representations of sources and their files.
 
-use super::{
-    findings::{count_failed_reads, count_questions},
-    records::{SourceRecord, Sources, TotalsOfSources},
-};
 use crate::{
-    cluster::records::awaits_review,
-    materials::records::MaterialRecord,
-    nodes::{
-        observations::Observations,
-        status::{NodeStatus, NodeStatuses},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::MaterialRecord,
+            sources::{SourceRecord, Sources, TotalsOfSources},
+        },
+        state::reader::TableReader as _,
     },
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    laboratory::sources::findings::{count_failed_reads, count_questions},
+    storage::{
+        cluster::lookup::awaits_review,
+        nodes::{
+            observations::Observations,
+            snapshot::ClusterSnapshot,
+            status::{NodeStatus, NodeStatuses},
+        },
+    },
 };
 use microtome_proto::{
     Code, MaterialId, Problem,

@@ -1,22 +1,26 @@
 //! API representations of spaces and their files.
 
-use super::records::CaseOrSpace;
-use super::records::{FilesByKey, SpaceTotals, Spaces};
 use crate::{
-    access::{Action, Resource, Subject, decide},
-    accounts::records::{Teams, Users},
-    holds,
-    listing::{pagination, pagination::PresentError},
-    materials::{
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
+    answers::holds,
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table},
+        },
+        records::{
+            accounts::{Teams, Users},
+            materials::{MaterialRecord, Materials, spec::MaterialSpec},
+            space_files::{FilesByKey, SpaceTotals},
+            spaces::{CaseOrSpace, Spaces},
+            webhooks::SpaceWebhooks,
+        },
+        state::{
+            pagination::{self, PresentError},
+            reader::TableReader as _,
+        },
     },
-    spaces::{records::space_or_default, webhooks::records::SpaceWebhooks},
-    state::{
-        key_encoding,
-        reader::{StateError, Table, TableReader as _},
-    },
-    view_context::ClusterSnapshot,
+    people::access::{Action, Resource, Subject, decide},
+    storage::{nodes::snapshot::ClusterSnapshot, spaces::lookup::space_or_default},
 };
 use microtome_proto::{
     MaterialId,
@@ -57,7 +61,7 @@ impl ClusterSnapshot<'_> {
                 member_names.insert(member.clone(), name);
             }
         }
-        let hold = holds::views::summary(self.view, &CaseOrSpace::Space(key.clone()))?;
+        let hold = holds::summary(self.view, &CaseOrSpace::Space(key.clone()))?;
         let webhook_origin = match self.view.get_record::<SpaceWebhooks>(&key)? {
             Some(webhook) if caller.may(self.view, Action::Administer, Resource::Space(name))? => {
                 origin_of(&webhook.url)

@@ -1,16 +1,16 @@
 //! Decides whether a sender may be told that its file is stored. Every protocol and every kind of retry asks here.
 
-use super::choice::{SecondNode, Wanted};
 use crate::{
-    arrivals::views::original_id,
-    materials::records::{MaterialRecord, Materials},
-    placement::room::Room,
-    replicas::{
-        classification::{ReplicaSummary, verified_on},
-        records::ReplicaRecord,
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, Materials, replicas::ReplicaRecord},
+        state::reader::TableReader as _,
     },
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    laboratory::arrivals::lookup::original_id,
+    storage::{
+        nodes::snapshot::ClusterSnapshot, placement::room::Room, replicas::classification::ReplicaSummary,
+        second_copies::choice::SecondNode,
+    },
 };
 use microtome_proto::{Code, MaterialId, Problem, internal::refused_upload, material::ReplicaState};
 
@@ -113,21 +113,6 @@ impl ClusterSnapshot<'_> {
             SecondNode::Expected if !file.accepted_with_one_copy => Standing::Waiting,
             SecondNode::Expected | SecondNode::LacksRoom(_) | SecondNode::Nobody => Standing::StoredAlone,
         })
-    }
-}
-
-impl ClusterSnapshot<'_> {
-    /// Whether a file should have two copies before a sender may delete its own, and has fewer.
-    pub(crate) fn lacks_second_copy(&self, file: &MaterialRecord) -> Result<bool, StateError> {
-        if self.copies_that_count(file)? >= 2 || file.verified_archive().is_some() || file.present_source().is_some() {
-            return Ok(false);
-        }
-        Ok(Wanted::of(self.view, &file.spec)? == Wanted::TwoCopies)
-    }
-
-    fn copies_that_count(&self, file: &MaterialRecord) -> Result<usize, StateError> {
-        let statuses = self.holder_statuses([file])?;
-        Ok(verified_on(file, &statuses, |status| status.counts() || status.is_in_maintenance()).count())
     }
 }
 

@@ -1,21 +1,24 @@
 //! Counts of replicas and queued work, for metrics. Their cost does not depend on the number of stored materials.
 
 use crate::{
-    alerts::{disk_forecast::time_until_full, records::ActiveAlerts},
-    materials::records::PendingInspections,
-    nodes::records::NodeTotals,
-    notifications::Notifications,
-    placement::room::Room,
-    replicas::records::{DamagedReplicas, IncomingReplicas, ReplicasToDelete},
-    runs::records::{RunsOnNode, WaitingRuns},
-    state::reader::{StateError, StateReader, Table, TableReader as _},
-    view_context::ClusterSnapshot,
+    answers::alerts::{check::COUNT_MAX, disk_forecast::time_until_full},
+    data::{
+        encoding::stored_records::{StateError, Table},
+        records::{
+            alerts::ActiveAlerts,
+            materials::{
+                PendingInspections,
+                replicas::{DamagedReplicas, IncomingReplicas, NodeTotals, ReplicasToDelete},
+            },
+            notifications::Notifications,
+            runs::{RunsOnNode, WaitingRuns},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::{nodes::snapshot::ClusterSnapshot, placement::room::Room},
 };
 use microtome_proto::NodeId;
 use std::time::Duration;
-
-/// Pending work is counted up to this number, because an index can grow as large as the cluster's contents.
-pub const COUNT_MAX: usize = 10_000;
 
 /// A member node as the leader sees it.
 #[derive(Debug, Clone, PartialEq, Eq)]

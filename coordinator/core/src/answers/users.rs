@@ -1,19 +1,20 @@
 //! User search, unused accounts and invitations.
 
-use super::{
-    invitations::may_invite,
-    records::{InvitationRecord, Invitations, Teams, UserRecord, Users, UsersByEmail, UsersByName},
-    views::present_user,
-};
 use crate::{
-    access::Subject,
-    cluster::records::Meta,
-    listing::pagination::{PresentError, bad_query, filtered_page},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    answers::accounts::present_user,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{InvitationRecord, Invitations, Teams, UserRecord, Users},
+            cluster::Meta,
+        },
+        state::{
+            pagination::{PresentError, bad_query, filtered_page},
+            reader::{StateReader, TableReader as _},
+        },
     },
-    view_context::ClusterSnapshot,
+    people::{access::subject::Subject, accounts::invitations::may_invite},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     InvitationId, TeamId, Timestamp, UserId,
@@ -145,35 +146,6 @@ impl ClusterSnapshot<'_> {
             created_at: record.created_at,
             ends_at: record.ends_at,
         })
-    }
-}
-
-impl ClusterSnapshot<'_> {
-    /// Finds users by name or e-mail address.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read.
-    pub fn users_by_name_or_email(&self, text: &str) -> Result<Vec<(UserId, UserRecord)>, StateError> {
-        let mut users = self.users_with_email(text)?;
-        if let Some(id) = self.view.get_record::<UsersByName>(&text.to_lowercase())?
-            && users.iter().all(|(other, _)| *other != id)
-        {
-            users.extend(self.view.get_record::<Users>(&id)?.map(|record| (id, record)));
-        }
-        Ok(users)
-    }
-
-    /// Finds users by e-mail address.
-    ///
-    /// # Errors
-    /// Fails if the state cannot be read.
-    pub fn users_with_email(&self, email: &str) -> Result<Vec<(UserId, UserRecord)>, StateError> {
-        let mut users = Vec::new();
-        for key in self.view.scan_keys::<UsersByEmail>(&key_encoding::text(&email.to_lowercase()), None) {
-            let (_, id) = key?;
-            users.extend(self.view.get_record::<Users>(&id)?.map(|record| (id, record)));
-        }
-        Ok(users)
     }
 }
 

@@ -1,20 +1,24 @@
 //! Reads notes, notices, colleagues and the progress on slides.
 
-use super::records::{NoteContent, NoteRecord, Notes, Notices, SlideReaders, Topic};
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::{
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::{Teams, Users, UsersByName},
+            annotations::AnnotationTotals,
+            cases::Cases,
+            intake::Announcements,
+            materials::Materials,
+            worklist::{NoteContent, NoteRecord, Notes, Notices, SlideReaders, Topic},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::intake::{case_files::intake_of, plan::BY_RULE},
+    people::{
+        access::{Action, Resource, Subject},
         owners::owner_of,
-        records::{Cases, Teams, Users, UsersByName},
     },
-    annotations::records::AnnotationTotals,
-    intake::{plan::BY_RULE, records::Announcements, views::intake_of},
-    materials::records::Materials,
-    spaces::records::space_or_default,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    storage::spaces::lookup::space_or_default,
 };
 use microtome_proto::{
     CaseId, TeamId, UserId,

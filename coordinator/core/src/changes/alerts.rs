@@ -1,21 +1,19 @@
 //! Begins and ends alerts, and records backups and disk usage.
 
-use super::{
-    activity::Activity,
-    commands::AlertCommand,
-    disk_forecast::HISTORY_MS,
-    records::{ActiveAlerts, CurrentSecret, DiskHistory, SecretRecord, alert_key},
-};
 use crate::{
-    apply_error::ApplyResult,
-    background::records::JobRecords,
-    cluster::{
-        id_allocation::meta,
-        records::{Meta, MetaRecord},
+    answers::alerts::disk_forecast::HISTORY_MS,
+    data::{
+        commands::{alerts::AlertCommand, apply_error::ApplyResult, outcome::Outcome},
+        records::{
+            alerts::{ActiveAlerts, Activity, CurrentSecret, DiskHistory, SecretRecord, alert_key},
+            background::JobRecords,
+            cluster::{Meta, MetaRecord},
+            notifications::NotificationSubject,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    notifications::{NotificationSubject, enqueue},
-    outcome::Outcome,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::notifications::enqueue,
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{Timestamp, alert::StoredAlert};
 

@@ -1,10 +1,14 @@
 //! Creates the cluster, raises its protocol version and sets its limits.
 
-use super::{
-    id_allocation::meta,
-    records::{Meta, MetaRecord},
+use crate::{
+    changes::old_data::raising,
+    data::{
+        commands::{apply_error::ApplyResult, outcome::Outcome},
+        records::cluster::{Meta, MetaRecord},
+        state::transaction::StateTransaction,
+    },
+    storage::cluster::id_allocation::meta,
 };
-use crate::{apply_error::ApplyResult, old_data::raising, outcome::Outcome, state::transaction::StateTransaction};
 use microtome_proto::{ClusterId, Timestamp, cluster::Bandwidth};
 
 pub(crate) fn create_cluster(txn: &mut StateTransaction<'_>, cluster: &ClusterId, name: &str) -> ApplyResult {

@@ -1,38 +1,40 @@
 //! Stores rules and reports, and files slides.
 
-use super::records::add_to_index;
 use crate::{
-    accounts::{
-        case_numbers::{case_with_number, cases_with_number},
-        cases,
-        commands::NewCase,
-        preconditions,
-        records::{CaseRecord, Cases},
+    changes::{departures::Mover, moving, old_data::copied_periods, retention::follow_place},
+    compute::schedules::triggers::file_changed,
+    data::{
+        commands::{
+            accounts::NewCase,
+            apply_error::{ApplyError, ApplyResult, reject},
+            intake::{Filing, IntakeCommand},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            cases::{CaseRecord, Cases},
+            intake::{IntakeRules, PendingIntake},
+            materials::{
+                Materials,
+                intake::{CaseRelation, IntakeRecord, Placed},
+            },
+        },
+        state::{
+            index_updates::{IndexEntries, reindex},
+            since,
+            transaction::StateTransaction,
+        },
     },
-    apply_error::{ApplyError, ApplyResult, reject},
-    arrivals::apply::Mover,
-    cluster::id_allocation::meta,
-    intake::{
-        commands::{Filing, IntakeCommand},
-        completeness::tell_if_complete,
-        records::{CaseRelation, IntakeRecord, IntakeRules, PendingIntake, Placed},
-        views::rules,
+    laboratory::{
+        cases::{
+            self,
+            numbers::{case_with_number, cases_with_number},
+        },
+        intake::{announcements, case_files::rules, completeness::tell_if_complete, index::add_to_index},
+        listing::first_use_of_space,
     },
-    materials::{
-        moving,
-        records::{MaterialRecord, Materials},
-        write_record::require_material,
-    },
-    old_data::{copied_periods, since},
-    outcome::Outcome,
-    retention::apply::follow_place,
-    schedules::triggers::file_changed,
-    spaces::first_use,
-    state::{
-        index_updates::{IndexEntries, reindex},
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
+    people::accounts::preconditions,
+    storage::{cluster::id_allocation::meta, materials::lookup::require_material},
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, Timestamp,
@@ -43,10 +45,10 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Int
     match command {
         IntakeCommand::SetRule { team, rule } => {
             set_rule(txn, team, rule)?;
-            rule.spaces.iter().try_for_each(|space| first_use::record(txn, space))?;
+            rule.spaces.iter().try_for_each(|space| first_use_of_space::record(txn, space))?;
         }
         IntakeCommand::Expect { case, slides } => {
-            let record = cases::require_case(txn, case)?;
+            let record = cases::apply::require_case(txn, case)?;
             if record.expected_slides != *slides {
                 txn.put::<Cases>(case, &CaseRecord { expected_slides: *slides, is_complete: false, ..record })?;
                 tell_if_complete(txn, at, case)?;
@@ -60,7 +62,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Int
                 );
             }
             let case = open_case(txn, at, team, &announcement.accession, created_by)?;
-            super::announcements::store(txn, &case, announcement)?;
+            announcements::store(txn, &case, announcement)?;
             return Ok(Outcome::Case { case });
         }
         IntakeCommand::File(filing) => file(txn, at, filing)?,
@@ -114,7 +116,7 @@ fn open_case(
         expires_in_s: None,
         idle_expires_in_s: None,
     };
-    match cases::create(txn, at, &new)? {
+    match cases::apply::create(txn, at, &new)? {
         Outcome::Case { case } => Ok(case),
         _ => reject(Code::Internal, "no case was created"),
     }
@@ -170,43 +172,6 @@ fn settle(
     }
     if has_stayed && let Some(case) = case {
         tell_if_complete(txn, at, case)?;
-    }
-    Ok(())
-}
-
-/// Queues a slide that is new, renamed, moved or back from the trash.
-pub(crate) fn update_pending(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    before: Option<&MaterialRecord>,
-    after: Option<&MaterialRecord>,
-) -> Result<(), StateError> {
-    let [old, new] = [before, after].map(|record| {
-        // A slide from a source is only compared with a case that a person has put it in.
-        record
-            .filter(|record| record.is_scan() && (record.source.is_none() || record.spec.terms.case.is_some()))
-            .map(|record| (&record.spec.terms.case, &record.spec.name))
-    });
-    if old != new && since::has_grants(txn)? {
-        // The slides that stay may have been in doubt only because this one named another patient.
-        if let Some((Some(case), _)) = old
-            && before.is_some_and(|record| record.dicom.is_some())
-            && since::has_sure_intake(txn)?
-            && txn.get_record::<Cases>(case)?.is_some_and(|case| case.expected_slides.is_some() && !case.is_complete)
-        {
-            super::announcements::decide_again(txn, case, std::iter::empty())?;
-        }
-
-        // The queue is mirrored, but such a file is not.
-        let is_aside =
-            after.is_some_and(MaterialRecord::is_set_aside) && meta(txn)?.protocol() >= since::NO_INTAKE_ASIDE;
-        if new.is_some() && !is_aside {
-            let is_new = (before.is_none() && after.is_some_and(|record| record.intake.is_none()))
-                || (old.unzip().0 == new.unzip().0 && txn.get_record::<PendingIntake>(id)? == Some(true));
-            txn.put::<PendingIntake>(id, &is_new)?;
-        } else {
-            txn.remove::<PendingIntake>(id);
-        }
     }
     Ok(())
 }

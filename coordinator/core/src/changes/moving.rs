@@ -2,17 +2,20 @@
 //!
 //! That releases the idempotency key, because the file is no longer what that request has asked for.
 
-use super::{
-    records::MaterialRecord,
-    write_record::{release_key, require_complete, store_material},
-};
 use crate::{
-    accounts::cases::check_case_exists,
-    apply_error::ApplyResult,
-    arrivals::apply::{Mover, depart},
-    old_data::{moved_outputs::outputs_beside, since},
-    outcome::Outcome,
-    state::transaction::StateTransaction,
+    changes::{
+        departures::{Mover, depart},
+        old_data::moved_outputs::outputs_beside,
+        writing::material::store_material,
+    },
+    compute::finished_files::require_complete,
+    data::{
+        commands::{apply_error::ApplyResult, outcome::Outcome},
+        records::materials::MaterialRecord,
+        state::{since, transaction::StateTransaction},
+    },
+    laboratory::cases::apply::check_case_exists,
+    storage::spaces::keys::release_key,
 };
 use microtome_proto::{CaseId, MaterialId, Timestamp, material::StorageOptions};
 use std::collections::BTreeMap;

@@ -1,36 +1,42 @@
 //! Puts a file into the trash. Deleting, overwriting, expiry and a second site's deletions all come through here.
 
-use super::{
-    commands::Way,
-    records::{DeletionRecord, Deletions, KeptCases, Removal},
-};
 use crate::{
-    accounts::records::DeletedCases,
-    apply_error::ApplyError,
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::{id_allocation::next_counter, records::MetaRecord},
-    command::Actor,
-    materials::{records::MaterialRecord, state::FileState, write_record::store_material_alone},
-    old_data::{since, two_trashes},
-    results::{self, dependents::Dependents},
-    runs::records::Runs,
-    second_sites::{self, records::Ties},
-    spaces::records::space_or_default,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    changes::writing::{material::store_material_alone, old_data, results},
+    compute::results::dependents::Dependents,
+    data::{
+        commands::{apply_error::ApplyError, deletions::Way},
+        encoding::stored_records::StateError,
+        records::{
+            actor::Actor,
+            cases::DeletedCases,
+            deletions::{DeletionRecord, Deletions, KeptCases},
+            materials::{MaterialRecord, removal::Removal, state::FileState},
+            runs::Runs,
+            second_sites::Ties,
+            worklist::Topic,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
-    worklist::records::Topic,
+    safekeeping::{
+        audit::{events::AuditEvent, log::append_automatic},
+        second_sites,
+    },
+    storage::{
+        cluster::id_allocation::next_counter, spaces::lookup::space_or_default, trash::giving_way::period_of_cluster_s,
+    },
 };
-use microtome_proto::{
-    DeletionId, MaterialId, Timestamp, deletion::DeletionKind, limits::TRASH_KEPT_S, protocol::ONE_TRASH,
-    site::REPLICATED_FROM,
-};
+use microtome_proto::{DeletionId, MaterialId, Timestamp, deletion::DeletionKind, site::REPLICATED_FROM};
 
 /// The pause that ends a sender's deletion by [`Way::Recent`].
 const PAUSE_MS: u64 = 60_000;
+
 /// What the cluster removes by itself is one deletion for each day, so that it does not bury those of people.
 const DAY_MS: i64 = 86_400_000;
+
 /// Number of deletions among which a sender's last one is looked for.
 const RECENT_MAX: usize = 32;
 
@@ -67,7 +73,7 @@ pub(crate) fn remove(
         return Ok(None);
     }
     let Some(removal) = begin_removal(txn, deleter, kind, id, file)? else { return Ok(None) };
-    results::apply::keep_in_folder_runs(txn, id, file, false)?;
+    results::keep_in_folder_runs(txn, id, file, false)?;
     store_removed(txn, id, file, removal.clone())?;
     for (result, record) in Dependents::of(txn, id, file)?.files {
         if record.hold_reason(deleter.at).is_none() {
@@ -141,7 +147,7 @@ fn begin_removal(
         }
     };
     if !since::has_one_trash(txn)? {
-        removal.until = two_trashes::within_own_expiry(file, removal.until);
+        removal.until = old_data::within_own_expiry(file, removal.until);
     }
     Ok(Some(removal))
 }
@@ -159,7 +165,7 @@ pub(crate) fn period_s(
     file: &MaterialRecord,
 ) -> Result<Option<u64>, StateError> {
     if since::has_one_trash(txn)?
-        && let Some(of_second_site) = second_sites::records::keep_s(txn, &file.spec.terms)?
+        && let Some(of_second_site) = second_sites::lookup::keep_s(txn, &file.spec.terms)?
         && (kind == DeletionKind::Overwritten || is_copy(txn, id, file)?)
     {
         return Ok(Some(of_second_site));
@@ -170,14 +176,6 @@ pub(crate) fn period_s(
         return Ok(None);
     }
     Ok(period_of_cluster_s(txn.meta()?))
-}
-
-pub(crate) fn period_of_cluster_s(meta: &MetaRecord) -> Option<u64> {
-    // Before, a cluster without the setting had no trash.
-    if meta.protocol() < ONE_TRASH {
-        return meta.keep_deleted_s;
-    }
-    Some(meta.keep_deleted_s.unwrap_or(TRASH_KEPT_S)).filter(|seconds| *seconds > 0)
 }
 
 /// Whether `replicate` has brought the file from another cluster.
@@ -195,7 +193,7 @@ fn store_removed(
     let at = removal.at;
     let mut after = as_removed(txn, file, removal)?;
     if !since::has_one_trash(txn)? {
-        two_trashes::keep_hidden_end(file, &mut after);
+        old_data::keep_hidden_end(file, &mut after);
     }
     store_material_alone(txn, at, id, Some(file), after)
 }

@@ -1,24 +1,34 @@
 //! Applies expiry, recorded reads and upload check results.
 
-use super::{commands::RetentionCommand, idle_expiry::used_by_runs, lifetime::Lifetime, place_periods};
-use crate::materials::write_record::store_change;
 use crate::{
-    apply_error::{ApplyError, ApplyResult},
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::meta,
-    deletions::removing::{Deleter, remove},
-    materials::{
-        apply::update,
-        records::{MaterialRecord, Materials},
-        state::FileState,
-        write_record::{discard, require_material, store_material},
+    changes::{
+        old_data::{hidden, two_trashes},
+        removal::{Deleter, remove},
+        writing::material::{discard, store_change, store_material},
     },
-    notifications::{self, NotificationSubject},
-    old_data::{hidden, since, two_trashes},
-    outcome::Outcome,
-    replicas::apply::require_assignment,
-    standby::records::is_standby,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    compute::runs::files_in_use::used_by_runs,
+    data::{
+        commands::{
+            apply_error::{self, ApplyError, ApplyResult},
+            outcome::Outcome,
+            retention::RetentionCommand,
+        },
+        records::{
+            materials::{MaterialRecord, Materials, state::FileState},
+            notifications::NotificationSubject,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    laboratory::notifications,
+    safekeeping::{
+        audit::{events::AuditEvent, log::append_automatic},
+        retention::{lifetime::Lifetime, place_periods},
+    },
+    storage::{
+        cluster::{id_allocation::meta, role::is_standby},
+        materials::{changes::update, lookup::require_material},
+        replicas::changes::require_assignment,
+    },
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp, deletion::DeletionKind, material::ReplicaState,
@@ -164,10 +174,10 @@ fn reject_upload(
     let before = require_material(txn, material)?;
     require_assignment(&before, material, node, generation)?;
     if before.is_complete() {
-        return crate::apply_error::reject(Code::StaleGeneration, format!("{material} already has a verified replica"));
+        return apply_error::reject(Code::StaleGeneration, format!("{material} already has a verified replica"));
     }
     if before.awaits_second_copy && before.uploaded_to().is_none_or(|replica| replica.node != *node) {
-        return crate::apply_error::reject(Code::StaleGeneration, format!("{material} is not being sent to {node}"));
+        return apply_error::reject(Code::StaleGeneration, format!("{material} is not being sent to {node}"));
     }
     let mut after = before.ended(at);
     after.replicas.retain(|replica| replica.node != *node);

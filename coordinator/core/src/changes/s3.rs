@@ -1,18 +1,22 @@
 //! Records checksums and folder markers, and begins and ends multipart uploads.
 
-use super::{
-    commands::S3Command,
-    records::{FolderMarkers, MultipartParts, MultipartRecord, MultipartUploads, part_key_prefix},
-};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    idempotency::{RequestRecord, Requests},
-    materials::{
-        records::{MaterialRecord, Materials},
-        write_record::{discard, require_material, store_material},
+    changes::writing::material::{discard, store_material},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            s3::S3Command,
+        },
+        encoding::key_encoding,
+        records::{
+            materials::{MaterialRecord, Materials},
+            requests::{RequestRecord, Requests},
+            s3::{FolderMarkers, MultipartParts, MultipartRecord, MultipartUploads, part_key_prefix},
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    outcome::Outcome,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    storage::materials::lookup::require_material,
 };
 use microtome_proto::{Code, MaterialId, Timestamp, limits::S3_MULTIPART_UPLOADS_MAX, protocol::TWO_COPIES};
 

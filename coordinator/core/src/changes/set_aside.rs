@@ -2,46 +2,48 @@
 //!
 //! It leaves its place, so that only administrators read it, it counts towards no quota, and its case can be deleted.
 
-use super::records::{Stage, role};
 use crate::{
-    accounts::{
-        cases::{check_case_exists, remove_case_if_empty},
-        records::MaterialsByCase,
+    changes::{
+        removal::{Deleter, join},
+        writing::{
+            material_indexes::write_with_indexes,
+            old_data::{self, show_work_again},
+        },
     },
-    annotations::records::{AnnotationHistory, AnnotationsById},
-    archive,
-    cluster::id_allocation::next_counter,
-    deletions::{
-        records::{FormerPlace, Removal},
-        removing::{Deleter, join},
+    data::{
+        commands::standby::CopyTerms,
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cases::MaterialsByCase,
+            intake::PendingIntake,
+            materials::{
+                MaterialRecord, Materials, MaterialsByAge,
+                lineage::Lineage,
+                removal::{FormerPlace, Removal},
+                spec::MaterialSpec,
+                state::FileState,
+            },
+            standby::Stage,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
-    intake::records::PendingIntake,
-    materials::{
-        lineage::Lineage,
-        records::{MaterialRecord, Materials, MaterialsByAge},
-        spec::MaterialSpec,
-        state::FileState,
-        write_record::{release_key, write_with_indexes},
+    laboratory::cases::apply::{check_case_exists, remove_case_if_empty},
+    safekeeping::{archive, recovery::descriptions},
+    storage::{
+        cluster::{id_allocation::next_counter, role::role},
+        spaces::keys::release_key,
     },
-    old_data::{since, two_trashes},
-    recovery::descriptions,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, Table as _, TableReader as _},
-        transaction::StateTransaction,
-    },
-    worklist::records::{Notes, Notices, SlideReaders, Topic},
 };
 use microtome_proto::{CaseId, MaterialId, Timestamp, deletion::DeletionKind, hold::Hold, standby::OwnContents};
 
 /// Such files are numbered from here, because the first site issues the lower numbers.
 pub(crate) const FIRST_SEQUENCE: u64 = 1 << 62;
 
-pub(super) fn set_aside(
-    txn: &mut StateTransaction<'_>,
-    import: &super::kinds::Import,
-    id: &MaterialId,
-) -> Result<(), StateError> {
+pub(super) fn set_aside(txn: &mut StateTransaction<'_>, import: &Import, id: &MaterialId) -> Result<(), StateError> {
     let Some(before) = txn.get_record::<Materials>(id)? else { return Ok(()) };
     let mut after = before.clone();
     if !import.keeps_holds {
@@ -111,7 +113,7 @@ fn put_into_trash(
 ) -> Result<(), StateError> {
     let until = at.plus_millis(keep_s * 1_000);
     if !since::has_one_trash(txn)? {
-        two_trashes::set_aside(at, until, former, file);
+        old_data::set_aside(at, until, former, file);
     } else if !file.is_deleted_for_good() {
         let kind = DeletionKind::FirstSite;
         let deletion = join(txn, Deleter::automatic(at), kind, None, until)?;
@@ -166,25 +168,6 @@ pub(crate) fn return_to_place(
     Ok(true)
 }
 
-/// Writes the annotations and notes of a returning file again, because a standby learns only of what is written.
-pub(crate) fn show_work_again(txn: &mut StateTransaction<'_>, id: &MaterialId) -> Result<(), StateError> {
-    for tag in [AnnotationsById::TAG, AnnotationHistory::TAG, Notes::TAG, SlideReaders::TAG] {
-        let prefix = [vec![tag], key_encoding::material(id)].concat();
-        for (key, record) in txn.scan(&prefix, None).collect::<Result<Vec<_>, _>>()? {
-            txn.set_stored(key, Some(record));
-        }
-    }
-    let topic = Topic::Material(id.clone());
-    for ((_, number), note) in txn.scan_records::<Notes>(&topic.prefix(), None).collect::<Result<Vec<_>, _>>()? {
-        if let Some(user) = note.content.to
-            && txn.get_record::<Notices>(&(user.clone(), number))?.is_some()
-        {
-            txn.put::<Notices>(&(user, number), &topic)?;
-        }
-    }
-    Ok(())
-}
-
 /// Writes the files that a returning case still has. A standby has set them aside with the case, though they never changed.
 pub(crate) fn show_files_again(txn: &mut StateTransaction<'_>, case: &CaseId) -> Result<(), StateError> {
     let prefix = key_encoding::numbered(case.as_str());
@@ -200,4 +183,13 @@ pub(crate) fn show_files_again(txn: &mut StateTransaction<'_>, case: &CaseId) ->
         }
     }
     Ok(())
+}
+
+/// The circumstances in which a record is written.
+#[derive(Debug, Clone, Copy)]
+pub(super) struct Import {
+    pub(super) at: Timestamp,
+    pub(super) terms: CopyTerms,
+    /// See [`RoleRecord::keeps_holds`](crate::data::records::standby::RoleRecord::keeps_holds).
+    pub(super) keeps_holds: bool,
 }

@@ -1,30 +1,35 @@
 //! Configures and deletes spaces, and removes files by key.
 
-use super::{
-    commands::SpaceCommand,
-    records::CaseOrSpace,
-    records::{FilesByKey, FormerAddresses, SpaceRecord, SpaceTotals, Spaces},
-    webhooks::{self, records::SpaceWebhooks},
-};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    attributes::{describing, records::ColumnPlace},
-    cluster::id_allocation::meta,
-    command::Actor,
-    deletions::{
-        apply::{delete, leave_space},
-        commands::Way,
-        removing::Deleter,
+    changes::{
+        intake::forget_space,
+        removal::Deleter,
+        removed_owners::schedules,
+        s3,
+        trash::apply::{delete, leave_space},
     },
-    holds::places::{end_with_place, require_free},
-    intake::apply::forget_space,
-    listing::scope_index::index_space,
-    old_data::since,
-    outcome::Outcome,
-    retention::place_periods,
-    s3, schedules, shares,
-    spaces::records::default_space,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            deletions::Way,
+            outcome::Outcome,
+            spaces::SpaceCommand,
+        },
+        records::{
+            actor::Actor,
+            attributes::ColumnPlace,
+            space_files::{FilesByKey, SpaceTotals},
+            spaces::{CaseOrSpace, FormerAddresses, SpaceRecord, Spaces, default_space},
+            webhooks::SpaceWebhooks,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    laboratory::{attributes::columns, listing::scope_index::index_space, periods, shares, sources::detaching},
+    safekeeping::holds::places::{end_with_place, require_free},
+    storage::{
+        cluster::id_allocation::meta,
+        spaces::{lookup::require_space, webhooks},
+    },
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
@@ -89,18 +94,11 @@ fn configure(
     }
     let skips_trash = existing.as_ref().is_some_and(|space| space.skips_trash);
     let place = CaseOrSpace::Space(name.clone());
-    let periods_set_at = place_periods::set_at(txn, at, &place, after.expires_in_s, after.idle_expires_in_s)?;
+    let periods_set_at = periods::set_at(txn, at, &place, after.expires_in_s, after.idle_expires_in_s)?;
     let record = SpaceRecord { settings: after, created_at, skips_trash, periods_set_at };
     txn.put::<Spaces>(name, &record)?;
     index_space(txn, name, existing.as_ref(), Some(&record))?;
     Ok(Outcome::Done)
-}
-
-pub(crate) fn require_space(txn: &StateTransaction<'_>, name: &String) -> Result<SpaceRecord, ApplyError> {
-    match txn.get_record::<Spaces>(name)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no space '{name}'")),
-    }
 }
 
 pub(crate) fn require_removable(
@@ -128,14 +126,14 @@ fn delete_space(txn: &mut StateTransaction<'_>, at: Timestamp, name: &String) ->
     for address in &record.settings.former_addresses {
         txn.remove::<FormerAddresses>(address);
     }
-    crate::sources::apply::remove(txn, name)?;
+    detaching::remove(txn, name)?;
     txn.remove::<Spaces>(name);
     txn.remove::<SpaceWebhooks>(name);
-    describing::forget(txn, &ColumnPlace::of_space(name))?;
+    columns::forget(txn, &ColumnPlace::of_space(name))?;
     shares::apply::revoke_space(txn, name)?;
-    schedules::apply::delete_all_of(txn, at, name)?;
+    schedules::delete_all_of(txn, at, name)?;
     forget_space(txn, name)?;
-    s3::apply::remove_markers(txn, name)?;
+    s3::remove_markers(txn, name)?;
     index_space(txn, name, Some(&record), None)?;
     Ok(Outcome::Done)
 }

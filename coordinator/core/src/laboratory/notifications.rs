@@ -1,85 +1,18 @@
 //! The notification queue. Entries stay in the state until sent, so a leader change can duplicate a notification but
 //! not lose it.
 
-use super::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_counter,
-    outcome::Outcome,
-    state::{
-        reader::TableReader as _,
-        tables::{is_default, table},
-        transaction::StateTransaction,
+use crate::{
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        records::notifications::{NotificationRecord, NotificationSubject, Notifications},
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
+    storage::cluster::id_allocation::next_counter,
 };
-use microtome_proto::{
-    BatchId, CaseId, Code, RunId, Timestamp,
-    alert::{Alert, StoredAlert},
-    limits::MESSAGES_MAX,
-    webhook::FileMessage,
-};
-use serde::{Deserialize, Serialize};
-
-/// The subject of a notification.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(tag = "about", content = "id", rename_all = "snake_case")]
-pub enum NotificationSubject {
-    /// A run has ended.
-    Run(RunId),
-    /// A batch has ended.
-    Batch(BatchId),
-    /// An upload completed or was rejected.
-    File {
-        name: String,
-        /// Its length in bytes.
-        size: u64,
-        /// The reason, if the upload check rejected it.
-        refused: Option<String>,
-    },
-    /// An alert has begun or ended.
-    Alert {
-        cluster: String,
-        #[serde(serialize_with = "StoredAlert::serialize_field")]
-        alert: Alert,
-        ended_at: Option<Timestamp>,
-    },
-    /// All expected slides of a case have arrived.
-    CaseComplete { case: CaseId, accession: String, slides: u32 },
-    /// A group of files has been uploaded.
-    Arrival {
-        space: String,
-        /// Common key prefix.
-        prefix: String,
-        /// Number of files.
-        files: u64,
-        /// Total size.
-        bytes: u64,
-        /// URL of the page that lists them.
-        address: String,
-    },
-    /// A file has come to a space, or left it. These wait in the [queue of their space](crate::spaces::webhooks).
-    FileOfSpace(FileMessage),
-}
-
-/// A queued notification.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct NotificationRecord {
-    /// The recipient.
-    pub to: String,
-    pub subject: NotificationSubject,
-    /// Number of delivery attempts.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub tries: u32,
-    /// Earliest time of the next attempt.
-    pub due_at: Timestamp,
-}
-table!(
-    /// Queued notifications, oldest first.
-    Notifications, b'M', u64 => NotificationRecord,
-    |number| number.to_be_bytes().to_vec(), |bytes| bytes.try_into().ok().map(u64::from_be_bytes),
-    deleted_with: Nothing("it goes when its work is done"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
-    erasure: No("it goes when it is sent"),
-);
+use microtome_proto::{Code, Timestamp, limits::MESSAGES_MAX};
 
 /// Queues a notification for each recipient. Drops it if the queue is full, which means that delivery is failing.
 pub(crate) fn enqueue(

@@ -1,9 +1,12 @@
 //! Relates the owners of files and runs to users.
 
-use crate::{
-    accounts::records::{Users, UsersByOwner},
-    spaces::records::owner_text,
-    state::reader::{StateError, StateReader, TableReader as _},
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{
+        accounts::{Users, UsersByOwner},
+        spaces::owner_text,
+    },
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{UserId, material::Owner};
 

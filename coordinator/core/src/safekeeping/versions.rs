@@ -3,27 +3,24 @@
 //! A version is a digest of the editable fields. Nothing is stored for it, and the cluster's own notes do not change it.
 
 use crate::{
-    accounts::records::{Cases, Teams, Users},
-    apply_error::{ApplyError, reject},
-    intake::records::IntakeRules,
-    materials::records::Materials,
-    spaces::records::space_or_default,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        commands::{
+            apply_error::{ApplyError, reject},
+            edited::Edited,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{Teams, Users},
+            cases::Cases,
+            intake::IntakeRules,
+            materials::Materials,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::spaces::lookup::space_or_default,
 };
-use microtome_proto::{CaseId, Code, MaterialId, TeamId, UserId};
-use serde::{Deserialize, Serialize};
+use microtome_proto::Code;
 use serde_json::json;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Edited {
-    Space(String),
-    Case(CaseId),
-    Team(TeamId),
-    IntakeRule(TeamId),
-    User(UserId),
-    Material(MaterialId),
-}
 
 impl Edited {
     pub fn version(&self, view: &dyn StateReader) -> Result<String, StateError> {

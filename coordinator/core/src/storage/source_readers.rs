@@ -1,103 +1,29 @@
-//! Which nodes reach a source. Like heartbeats, this is only in the leader's memory.
+//! Chooses the nodes that read and scan a source.
 
-use super::records::{SourceRecord, Sources, TotalsOfSources};
 use crate::{
-    cluster::records::awaits_review,
-    materials::records::MaterialRecord,
-    nodes::{
-        observations::Observations,
-        status::{NodeStatus, NodeStatuses},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::MaterialRecord,
+            sources::{SourceRecord, Sources, TotalsOfSources},
+        },
+        state::reader::TableReader as _,
     },
-    standby::records::is_standby,
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    storage::{
+        cluster::{lookup::awaits_review, role::is_standby},
+        nodes::{snapshot::ClusterSnapshot, status::NodeStatuses},
+    },
 };
 use microtome_proto::{
     NodeId,
-    internal::sources::{ListingRules, Reach, SourceOrder},
+    internal::sources::{ListingRules, SourceOrder},
     source::path_within,
 };
 use std::collections::BTreeMap;
 
-/// What the nodes have last said about one source.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct SourceReach {
-    pub(super) nodes: BTreeMap<NodeId, Reach>,
-    has_failed_scan: bool,
-    /// The node whose scan is under way.
-    scanning: Option<NodeId>,
-}
-
-impl SourceReach {
-    pub fn note(&mut self, source: &SourceRecord, node: &NodeId, reach: Option<Reach>) {
-        self.has_failed_scan = source.scans.failure().is_some();
-        self.nodes.remove(node);
-        self.nodes.extend(reach.map(|reach| (node.clone(), reach)));
-        self.nodes.retain(|node, _| source.admits(node));
-    }
-
-    pub fn set_scanning(&mut self, node: Option<NodeId>) {
-        self.scanning = node;
-    }
-
-    fn reaching(&self, statuses: &NodeStatuses<'_>) -> Vec<(&NodeId, &Reach)> {
-        let mut nodes: Vec<_> = self.nodes.iter().collect();
-        nodes.retain(|(node, reach)| reach.problem.is_none() && statuses.is(node, NodeStatus::is_up));
-        nodes
-    }
-
-    /// If no node knows the source again, its files may all have moved, which only a scan can tell.
-    fn candidates(&self, statuses: &NodeStatuses<'_>) -> Vec<(&NodeId, &Reach)> {
-        let mut nodes = self.reaching(statuses);
-        if nodes.iter().any(|(_, reach)| reach.is_familiar) {
-            nodes.retain(|(_, reach)| reach.is_familiar);
-        }
-        nodes
-    }
-
-    fn keeper(&self, statuses: &NodeStatuses<'_>) -> Option<&NodeId> {
-        // Nodes notice a rename at different times. A new keeper would not report what the last one has recorded.
-        if let Some(scanning) = &self.scanning
-            && self.reaching(statuses).iter().any(|(node, _)| *node == scanning)
-        {
-            return Some(scanning);
-        }
-        self.candidates(statuses).first().map(|(node, _)| *node)
-    }
-
-    pub(super) fn readers(&self, statuses: &NodeStatuses<'_>) -> Vec<&NodeId> {
-        let candidates = self.candidates(statuses).into_iter();
-        candidates.filter(|(_, reach)| reach.is_familiar || !self.has_failed_scan).map(|(node, _)| node).collect()
-    }
-}
-
 impl SourceRecord {
     pub fn admits(&self, node: &NodeId) -> bool {
         !self.is_detached && (self.settings.nodes.is_empty() || self.settings.nodes.contains(node))
-    }
-}
-
-impl Observations {
-    /// The nodes whose statuses [`Self::source_readers`] needs.
-    pub(crate) fn nodes_for<'a>(&'a self, record: &'a MaterialRecord) -> impl Iterator<Item = &'a NodeId> {
-        let reach = record.source.as_ref().and_then(|file| self.sources.get(&file.space));
-        record
-            .replicas
-            .iter()
-            .map(|replica| &replica.node)
-            .chain(reach.into_iter().flat_map(|reach| reach.nodes.keys()))
-    }
-
-    /// The nodes that serve a material from its source. None does while it has a verified replica that is up.
-    pub(crate) fn source_readers(&self, record: &MaterialRecord, statuses: &NodeStatuses<'_>) -> Vec<&NodeId> {
-        if let Some(file) = record.present_source()
-            && let Some(reach) = self.sources.get(&file.space)
-            && !record.is_archived()
-            && !record.verified().any(|replica| statuses.is(&replica.node, NodeStatus::is_up))
-        {
-            return reach.readers(statuses);
-        }
-        Vec::new()
     }
 }
 

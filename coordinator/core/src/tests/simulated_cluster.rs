@@ -1,28 +1,26 @@
 //! An in-memory cluster: the real state machine, planner, orders and reconciliation, with virtual nodes.
 
 use super::{
-    placement_checker,
     support::*,
     virtual_node::{DISK, Hardware, Holders, VirtualNode},
 };
 use crate::{
-    command::Command,
-    concatenation::node_choice,
-    materials::{
-        records::{MaterialRecord, Materials},
-        tombstones::DeletedMaterials,
+    answers::{orders::NodeOrders, standing::Standing},
+    data::{
+        commands::{command::Command, outcome::Outcome, recovery::RecoveryCommand, retention::RetentionCommand},
+        records::{
+            materials::{MaterialRecord, Materials},
+            nodes::{NodeRecord, Nodes},
+            tombstones::DeletedMaterials,
+        },
+        state::reader::{MemoryState, TableReader},
     },
-    nodes::{
-        observations::Observations,
-        orders::NodeOrders,
-        records::{NodeRecord, Nodes},
+    safekeeping::retention::idle_expiry::touch_before_removal,
+    storage::{
+        concatenation::node_choice, nodes::observations::Observations, placement::upload_target::candidates,
+        second_copies::choice::SecondNode,
     },
-    outcome::Outcome,
-    placement::upload_target::candidates,
-    recovery::commands::RecoveryCommand,
-    retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
-    second_copies::{choice::SecondNode, standing::Standing},
-    state::reader::{MemoryState, TableReader},
+    tests::storage::placement_checker,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp,

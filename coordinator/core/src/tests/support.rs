@@ -3,15 +3,17 @@
 pub(super) use super::test_cluster::TestCluster;
 
 use crate::{
-    access::Subject,
-    command::Command,
-    materials::{
-        commands::{NewConcatenation, NewUpload},
-        spec::MaterialSpec,
+    data::{
+        commands::{
+            command::Command,
+            materials::{NewConcatenation, NewUpload},
+            nodes::NodeRegistration,
+            runs::NewRun,
+        },
+        records::{materials::spec::MaterialSpec, runs::RunOptions},
+        state::reader::MemoryState,
     },
-    nodes::commands::NodeRegistration,
-    runs::{commands::NewRun, records::RunOptions},
-    state::reader::MemoryState,
+    people::access::Subject,
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,

@@ -2,36 +2,47 @@
 
 use super::support::*;
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::owners::owner_of,
+    answers::orders::{NodeOrders, orders},
     apply::apply,
-    cluster::records::{Meta, MetaRecord},
-    command::{Command, Proposal},
-    deletions::commands::DeletionCommand,
-    listing::records::ScopesBuilt,
-    materials::{
-        commands::{NewConcatenation, NewUpload},
-        records::{MaterialRecord, Materials},
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            deletions::DeletionCommand,
+            materials::{NewConcatenation, NewUpload},
+            outcome::Outcome,
+        },
+        encoding::stored_records::{Table, stored_key, stored_record},
+        records::{
+            cluster::{Meta, MetaRecord},
+            listing::ScopesBuilt,
+            materials::{MaterialRecord, Materials},
+            runs::{RunRecord, Runs},
+        },
+        state::{
+            node_directory::NodeDirectory,
+            reader::{MemoryState, StateChange, StateReader, TableReader},
+            since::RECOVERY,
+        },
     },
-    nodes::directory::NodeDirectory,
-    nodes::{
-        observations::{HeartbeatTimeouts, Observations},
-        orders::{NodeOrders, orders},
-    },
-    old_data::since::RECOVERY,
-    outcome::Outcome,
-    placement::{
-        room::assigned_bytes,
-        upload_target::{NoCandidate, candidates},
+    people::{
+        access::{Action, Resource, Subject},
+        owners::owner_of,
     },
     plan::plan,
-    plan_context::PlannerLimits,
-    replicas::{inventory::reconcile_inventory, planner_cache::PlannerCache, survey::ChangedMaterials},
-    retention::idle_expiry::pending_reads,
-    runs::records::{RunRecord, Runs},
-    state::reader::{MemoryState, StateChange, StateReader, Table, TableReader, stored_key, stored_record},
-    survival::votes::Attendance,
-    view_context::ClusterSnapshot,
+    safekeeping::{recovery::inventory::reconcile_inventory, retention::idle_expiry::pending_reads},
+    storage::{
+        nodes::{
+            observations::{HeartbeatTimeouts, Observations},
+            plan_context::PlannerLimits,
+            snapshot::ClusterSnapshot,
+        },
+        placement::{
+            room::assigned_bytes,
+            upload_target::{NoCandidate, candidates},
+        },
+        replicas::{planner_cache::PlannerCache, survey::ChangedMaterials},
+        survival::votes::Attendance,
+    },
 };
 use microtome_proto::{
     ClusterId, Code, Generation, MaterialId, NodeId, RunId, Timestamp, UserId,

@@ -1,7 +1,7 @@
 //! An in-memory node whose disk is a map.
 
 use super::support::*;
-use crate::command::Command;
+use crate::data::commands::command::Command;
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId,
     internal::{Heartbeat, Incoming, Inventory, InventoryEntry, Order, Read, ReadsReport, RunBeat},

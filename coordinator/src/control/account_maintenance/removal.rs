@@ -4,17 +4,17 @@
 
 use crate::{
     control::{Control, leader_timer::LeaderTimer},
-    core::{
-        accounts::{
-            commands::AccountCommand,
-            records::{UserRecord, Users},
+    core::data::{
+        commands::{accounts::AccountCommand, command::Command},
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::{UserRecord, Users},
+            background::Job,
+            cluster::Meta,
+            listing::{InScope, ListScope, ScopesBuilt},
+            materials::Materials,
         },
-        background::records::Job,
-        cluster::records::Meta,
-        command::Command,
-        listing::records::{InScope, ListScope, ScopesBuilt},
-        materials::records::Materials,
-        state::reader::{StateError, StateReader, TableReader as _},
+        state::reader::{StateReader, TableReader as _},
     },
     raft::RaftGroup,
 };
@@ -70,7 +70,7 @@ fn next_batch(view: &dyn StateReader, after: Option<&UserId>) -> Result<Option<(
 fn materials_of(view: &dyn StateReader, id: &UserId, user: &UserRecord) -> Result<Vec<MaterialId>, StateError> {
     let mut found = Vec::new();
     for owner in user.owners(id) {
-        let scope = crate::core::state::key_encoding::text(&ListScope::MaterialsOf(&owner).text());
+        let scope = key_encoding::text(&ListScope::MaterialsOf(&owner).text());
         for entry in view.scan_records::<InScope>(&scope, None) {
             let Ok(material) = entry?.1.parse::<MaterialId>() else { continue };
             let record = view.get_record::<Materials>(&material)?;

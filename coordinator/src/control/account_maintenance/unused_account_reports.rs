@@ -7,16 +7,19 @@ use super::{
 use crate::{
     control::leader_timer::LeaderTimer,
     core::{
-        accounts::{
-            commands::AccountCommand,
-            registration_and_removal_commands::UserLifecycleCommand,
-            user_queries::{UnusedAccounts, administrator_addresses},
+        answers::users::{UnusedAccounts, administrator_addresses},
+        data::{
+            commands::{
+                accounts::AccountCommand, command::Command, outcome::Outcome,
+                registration_and_removal::UserLifecycleCommand,
+            },
+            encoding::stored_records::StateError,
+            records::{
+                background::{Failure, Job},
+                cluster::Meta,
+            },
+            state::reader::{StateReader, TableReader as _},
         },
-        background::records::{Failure, Job},
-        cluster::records::Meta,
-        command::Command,
-        outcome::Outcome,
-        state::reader::{StateError, StateReader, TableReader as _},
     },
     login::UnusedAccountPolicy,
     raft::RaftGroup,

@@ -1,7 +1,7 @@
 //! Tells the core which servers answer, and on which machines the coordinators run.
 
 use super::{AlertMonitor, server_health::node_of};
-use crate::core::survival::votes::{Attendance, Attendee};
+use crate::core::storage::survival::votes::{Attendance, Attendee};
 use microtome_proto::Problem;
 
 impl AlertMonitor {

@@ -7,17 +7,21 @@ use crate::{
         provider_checks,
     },
     core::{
-        alerts::{commands::AlertCommand, records::alert_key},
-        background::records::{Failure, Job, JobKind, JobRecord, Severity},
-        pipelines::records::Pipelines,
-        runs::records::Runs,
-        schedules::{
-            obstacles,
-            records::{ScheduleRecord, Schedules},
+        compute::schedules::obstacles,
+        data::{
+            commands::alerts::AlertCommand,
+            encoding::stored_records::StateError,
+            records::{
+                alerts::alert_key,
+                background::{Failure, Job, JobKind, JobRecord, Severity},
+                pipelines::Pipelines,
+                runs::Runs,
+                schedules::{ScheduleRecord, Schedules},
+                webhooks::WebhookQueues,
+            },
+            state::reader::{StateReader, TableReader as _},
         },
-        spaces::webhooks::records::WebhookQueues,
-        standby::records::is_standby,
-        state::reader::{StateError, StateReader, TableReader as _},
+        storage::cluster::role::is_standby,
     },
 };
 use microtome_proto::{Timestamp, run::RunState};

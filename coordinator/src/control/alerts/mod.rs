@@ -7,25 +7,30 @@ mod server_health;
 mod uncommitted;
 
 use super::{
-    Control, leader_timer::LeaderTimer, notifications, notifications::NotificationSender, provider_checks, unreadable,
+    Control,
+    leader_timer::LeaderTimer,
+    notifications::{self, NotificationSender},
+    provider_checks, unreadable,
 };
 use crate::{
     Config,
     control::PlannerStatus,
     core::{
-        accounts::user_queries::administrator_addresses,
-        alerts::{
-            activity,
-            commands::AlertCommand,
-            conditions::{AlertInputs, LastHealth, RECENT_MS},
-            delays::AlertDelays,
-            disk_forecast::due_samples,
-            records::ActiveAlerts,
+        answers::{
+            alerts::{
+                activity,
+                conditions::{AlertInputs, LastHealth, RECENT_MS},
+                delays::AlertDelays,
+                disk_forecast::due_samples,
+            },
+            users::administrator_addresses,
         },
-        background::records::Job,
-        cluster::records::Meta,
-        command::Command,
-        state::reader::{StateError, TableReader as _},
+        data::{
+            commands::{alerts::AlertCommand, command::Command},
+            encoding::stored_records::StateError,
+            records::{alerts::ActiveAlerts, background::Job, cluster::Meta},
+            state::reader::TableReader as _,
+        },
     },
 };
 use microtome_incoming_http::{

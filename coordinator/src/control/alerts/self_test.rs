@@ -6,12 +6,14 @@ use crate::{
         notifications::{job_of, mail_server_job},
         provider_checks, unreadable,
     },
-    core::{
-        background::records::{Failure, Job, JobKind, JobRecord},
-        command::Command,
-        spaces::{
-            commands::SpaceCommand,
-            webhooks::{apply::WebhookStep, records::WebhookQueues},
+    core::data::{
+        commands::{
+            command::Command,
+            spaces::{SpaceCommand, WebhookStep},
+        },
+        records::{
+            background::{Failure, Job, JobKind, JobRecord},
+            webhooks::WebhookQueues,
         },
         state::reader::TableReader as _,
     },

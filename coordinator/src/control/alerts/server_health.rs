@@ -4,12 +4,16 @@ use super::AlertMonitor;
 use crate::{
     control::{node_calls::fetch_json, unreadable},
     core::{
-        alerts::conditions::{LastHealth, RECENT_MS},
-        state::reader::StateError,
+        answers::alerts::conditions::{LastHealth, RECENT_MS},
+        data::encoding::stored_records::StateError,
     },
 };
 use futures_util::{StreamExt as _, stream};
-use microtome_incoming_http::{Auth, Tls, health, health::latency::Access, tls::Peer};
+use microtome_incoming_http::{
+    Auth, Tls,
+    health::{self, latency::Access},
+    tls::Peer,
+};
 use microtome_proto::{
     NodeId, Problem, Timestamp,
     internal::{Aged, DiskHealth, HealthReport},

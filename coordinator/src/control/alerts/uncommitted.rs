@@ -1,7 +1,7 @@
 //! The alerts that cannot be committed, because there is no leader or its disk hangs. A coordinator sends them itself.
 
 use super::AlertMonitor;
-use crate::core::notifications::NotificationSubject;
+use crate::core::data::records::notifications::NotificationSubject;
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertKind, AlertState},

@@ -1,17 +1,17 @@
 //! Has a node bring one material's archived copies up to date, and records what it has found.
 
-use crate::control::node_calls::fetch_json;
 use crate::{
     change_broadcast::ChangedObject,
-    control::{Control, unreadable},
+    control::{Control, node_calls::fetch_json, unreadable},
     core::{
-        archive::{
-            commands::ArchiveCommand,
-            health::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies},
-            policy::ArchivePolicy,
+        data::{
+            commands::{archive::ArchiveCommand, command::Command},
+            records::{
+                archives::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies},
+                materials::{ArchiveStage, MaterialRecord, Materials},
+            },
         },
-        command::Command,
-        materials::records::{ArchiveStage, MaterialRecord, Materials},
+        safekeeping::archive::policy::ArchivePolicy,
     },
 };
 use microtome_proto::{

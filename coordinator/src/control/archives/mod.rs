@@ -9,9 +9,8 @@ mod tasks;
 
 use super::{Control, leader_timer::LeaderTimer};
 use crate::core::{
-    archive::policy::{ArchivePolicy, find_unused},
-    background::records::Job,
-    command::Command,
+    data::{commands::command::Command, records::background::Job},
+    safekeeping::archive::policy::{ArchivePolicy, find_unused},
 };
 use futures_util::future::{join, join_all};
 use jobs::ArchiveKeeper;

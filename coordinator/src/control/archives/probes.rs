@@ -1,18 +1,22 @@
 //! Has the nodes, in turn, check that each archive is the right one and takes writes.
 
 use super::{STEP_INTERVAL, jobs::ArchiveKeeper};
-use crate::control::node_calls::fetch_json;
 use crate::{
-    control::{Control, leader_timer::LeaderTimer, unreadable},
+    control::{Control, leader_timer::LeaderTimer, node_calls::fetch_json, unreadable},
     core::{
-        archive::{
-            commands::ArchiveCommand,
-            health::{ArchiveHealth, NextCopy, next_copy},
-            policy::ArchivePolicy,
-            progress::LatestProbe,
+        data::{
+            commands::archive::ArchiveCommand,
+            records::{
+                archives::ArchiveHealth,
+                background::{Job, JobKind},
+            },
+            state::reader::TableReader as _,
         },
-        background::records::{Job, JobKind},
-        state::reader::TableReader as _,
+        safekeeping::archive::{
+            health::{NextCopy, next_copy},
+            policy::ArchivePolicy,
+        },
+        storage::nodes::observations::archive_transfers::LatestProbe,
     },
 };
 use microtome_proto::{

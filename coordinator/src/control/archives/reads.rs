@@ -6,7 +6,7 @@ use crate::{
         node_calls::{fetch_json, no_response, send},
         unreadable,
     },
-    core::state::reader::{Table, TableReader as _},
+    core::data::{encoding::stored_records::Table, state::reader::TableReader as _},
 };
 use bytes::Bytes;
 use microtome_proto::{

@@ -4,12 +4,16 @@ use super::jobs::ArchiveKeeper;
 use crate::{
     control::Control,
     core::{
-        archive::{commands::ArchiveCommand, policy::ArchivePolicy, tasks::ArchiveTasks},
-        cluster::records::Meta,
-        command::{Actor, Command},
-        materials::records::Materials,
-        outcome::Outcome,
-        recovery::commands::{Adoption, RecoveryCommand},
+        data::{
+            commands::{
+                archive::ArchiveCommand,
+                command::Command,
+                outcome::Outcome,
+                recovery::{Adoption, RecoveryCommand},
+            },
+            records::{actor::Actor, archives::ArchiveTasks, cluster::Meta, materials::Materials},
+        },
+        safekeeping::archive::policy::ArchivePolicy,
     },
 };
 use futures_util::{StreamExt as _, stream};

@@ -4,14 +4,19 @@ use super::{STEP_INTERVAL, jobs::ArchiveKeeper};
 use crate::{
     control::{leader_timer::LeaderTimer, unreadable},
     core::{
-        archive::{
-            commands::ArchiveCommand,
-            health::{DamagedCopies, NextCopy, ScrubProgress, next_copy},
+        data::{
+            commands::archive::ArchiveCommand,
+            records::{
+                archives::{DamagedCopies, ScrubProgress},
+                background::{Job, JobKind},
+                materials::Materials,
+            },
+            state::reader::TableReader as _,
+        },
+        safekeeping::archive::{
+            health::{NextCopy, next_copy},
             policy::ArchivePolicy,
         },
-        background::records::{Job, JobKind},
-        materials::records::Materials,
-        state::reader::TableReader as _,
     },
 };
 use microtome_outgoing_http::retry_delay;

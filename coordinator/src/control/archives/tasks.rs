@@ -4,15 +4,16 @@ use super::jobs::ArchiveKeeper;
 use crate::{
     change_broadcast::ChangedObject,
     control::{Control, leader_timer::LeaderTimer, node_calls::send},
-    core::{
-        archive::{
-            commands::ArchiveCommand,
-            tasks::{ArchiveTask, ArchiveTasks},
+    core::data::{
+        commands::archive::ArchiveCommand,
+        encoding::stored_records::StateError,
+        records::{
+            archives::{ArchiveTask, ArchiveTasks},
+            background::Job,
+            cluster::Meta,
+            materials::{ArchiveRecord, ArchiveStage, Materials},
         },
-        background::records::Job,
-        cluster::records::Meta,
-        materials::records::{ArchiveRecord, ArchiveStage, Materials},
-        state::reader::{StateError, TableReader as _},
+        state::reader::TableReader as _,
     },
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};

@@ -12,7 +12,7 @@ use super::{
 use crate::{
     config::NotificationSettings,
     control::{Control, job_log::JobLog},
-    core::background::records::Failure,
+    core::data::records::background::Failure,
 };
 use std::{sync::Arc, time::Duration};
 use tokio::{

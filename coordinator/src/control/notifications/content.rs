@@ -1,17 +1,19 @@
 //! Looks up what a notification is about.
 
 use crate::core::{
-    access::{Action, Subject},
-    batches::records::{Batches, RunsByBatch},
-    notifications::NotificationSubject,
-    runs::records::Runs,
-    spaces::webhooks::announcing::is_outdated,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    answers::worklist::name_if_allowed,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            batches::{Batches, RunsByBatch},
+            notifications::NotificationSubject,
+            runs::Runs,
+            worklist::Topic,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    view_context::ClusterSnapshot,
-    worklist::{records::Topic, views::name_if_allowed},
+    people::access::{Action, Subject},
+    storage::{nodes::snapshot::ClusterSnapshot, spaces::webhooks::announcing::is_outdated},
 };
 use microtome_proto::{MaterialId, Timestamp, batch::Batch, event::Event, material::Owner, token::Parent};
 

@@ -1,7 +1,7 @@
 //! Renders notification e-mails from the operator's templates or the defaults.
 
 use super::NotificationContent;
-use crate::{config::NotificationSettings, core::notifications::NotificationSubject};
+use crate::{config::NotificationSettings, core::data::records::notifications::NotificationSubject};
 use microtome_proto::{
     alert::Alert,
     batch::{Batch, BatchState},

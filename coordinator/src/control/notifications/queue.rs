@@ -8,23 +8,22 @@ use super::{
 use crate::{
     control::{Control, leader_timer::LeaderTimer, notifications::sender::DeliveryError},
     core::{
-        alerts::records::alert_key,
-        background::records::{Failure, Job, Severity},
-        cluster::records::awaits_review,
-        command::Command,
-        notifications::{NotificationRecord, NotificationSubject, Notifications},
-        pipelines::commands::PipelineCommand,
-        spaces::{
-            commands::SpaceCommand,
-            webhooks::{
-                apply::{Fate, WebhookStep},
-                records::{MessageRecord, SpaceMessages, WebhookQueues},
+        data::{
+            commands::{
+                command::Command,
+                pipelines::PipelineCommand,
+                spaces::{Fate, SpaceCommand, WebhookStep},
             },
+            encoding::{key_encoding, stored_records::StateError},
+            records::{
+                alerts::alert_key,
+                background::{Failure, Job, Severity},
+                notifications::{NotificationRecord, NotificationSubject, Notifications},
+                webhooks::{MessageRecord, SpaceMessages, WebhookQueues},
+            },
+            state::reader::{StateReader, TableReader as _},
         },
-        state::{
-            key_encoding,
-            reader::{StateError, StateReader, TableReader as _},
-        },
+        storage::cluster::lookup::awaits_review,
     },
 };
 use futures_util::{StreamExt as _, stream::FuturesUnordered};

@@ -2,7 +2,7 @@
 
 use crate::{
     config::NotificationSettings,
-    core::background::records::{Job, JobKind},
+    core::data::records::background::{Job, JobKind},
 };
 use microtome_proto::{
     limits::{NOTIFY_LEN_MAX, NOTIFY_MAX},

@@ -11,8 +11,8 @@ use super::{
 use crate::{
     Config, WebhookFormat,
     config::NotificationSettings,
-    core::{
-        background::records::{Failure, Severity},
+    core::data::records::{
+        background::{Failure, Severity},
         notifications::{NotificationRecord, NotificationSubject},
     },
 };

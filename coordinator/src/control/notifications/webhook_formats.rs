@@ -1,7 +1,7 @@
 //! The request bodies of webhooks.
 
 use super::{NotificationContent, email_templates::Email};
-use crate::{WebhookFormat, core::notifications::NotificationSubject};
+use crate::{WebhookFormat, core::data::records::notifications::NotificationSubject};
 use reqwest::Url;
 use serde_json::{Value, json};
 

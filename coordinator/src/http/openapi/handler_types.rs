@@ -2,8 +2,8 @@
 
 use crate::http::{
     access::RequestActor,
-    audit::clinical_data::Reader,
     joint_changes::{Seen, Versioned},
+    safekeeping::audit::clinical_data::Reader,
 };
 use axum::{
     Extension,

@@ -4,7 +4,7 @@ use super::{
     erased_handler::{ErasedHandler, ResponseFuture},
     handler_types::{HandlerTypes, SchemaRef},
 };
-use crate::http::{App, access::Requires, audit::clinical_data::Gives, leader_forwarding::Forwarding};
+use crate::http::{App, access::Requires, leader_forwarding::Forwarding, safekeeping::audit::clinical_data::Gives};
 use axum::{
     handler::Handler,
     routing::{self, MethodRouter},

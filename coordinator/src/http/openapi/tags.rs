@@ -2,10 +2,15 @@
 
 use super::{route_declaration::ApiTag, server_routes};
 use crate::http::{
-    accounts, annotations, archives, audit, batches, cluster, deletions,
-    downloads::{file_routes, image_routes},
-    grants, intake, materials, nodes, pipelines, recovery, retention, runs, search, shares, sites, sources, spaces,
-    standby, studies, teams, uploads, users, worklist,
+    compute::{batches, pipelines, runs, studies},
+    laboratory::{annotations, intake, search, shares, sources, worklist},
+    people::{accounts, grants, teams, users},
+    safekeeping::{archives, audit, recovery, retention, sites, standby},
+    storage::{
+        cluster, deletions,
+        downloads::{file_routes, image_routes},
+        materials, nodes, spaces, uploads,
+    },
 };
 
 /// Returns all tags in display order.

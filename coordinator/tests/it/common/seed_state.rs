@@ -5,11 +5,16 @@ use microtome_coordinator::{
     backup::restore_state,
     core::{
         apply::apply,
-        command::{Command, Proposal},
-        materials::{commands::NewUpload, spec::MaterialSpec},
-        nodes::commands::NodeRegistration,
-        outcome::Outcome,
-        state::reader::MemoryState,
+        data::{
+            commands::{
+                command::{Command, Proposal},
+                materials::NewUpload,
+                nodes::NodeRegistration,
+                outcome::Outcome,
+            },
+            records::materials::spec::MaterialSpec,
+            state::reader::MemoryState,
+        },
     },
 };
 use microtome_proto::{ClusterId, Generation, MaterialId, NodeId, Timestamp, material::StorageOptions};

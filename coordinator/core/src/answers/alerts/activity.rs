@@ -1,37 +1,26 @@
 //! Counts the tiles, uploads and runs of each hour of the last day.
 
-use super::commands::AlertCommand;
 use crate::{
-    materials::records::{Materials, MaterialsByAge},
-    runs::records::Runs,
-    state::{
-        reader::{StateError, TableReader as _},
-        tables::table,
+    data::{
+        commands::alerts::AlertCommand,
+        encoding::stored_records::StateError,
+        records::{
+            alerts::{Activity, ActivityRecord},
+            materials::{Materials, MaterialsByAge},
+            runs::Runs,
+        },
+        state::reader::TableReader as _,
     },
-    view_context::ClusterSnapshot,
+    storage::nodes::snapshot::ClusterSnapshot,
 };
-use microtome_proto::{NodeId, Timestamp, trend::ActivityHour};
-use serde::{Deserialize, Serialize};
+use microtome_proto::{Timestamp, trend::ActivityHour};
 use std::collections::BTreeMap;
 
 const HOUR_MS: u64 = 3_600_000;
+
 const HOURS: u64 = 24;
+
 const SAVE_INTERVAL_MS: u64 = 600_000;
-
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ActivityRecord {
-    pub counted_at: Option<Timestamp>,
-    /// Each node's counter at that time.
-    pub tiles_served: BTreeMap<NodeId, u64>,
-    pub hours: Vec<ActivityHour>,
-}
-
-table!(
-    Activity, b'_', () => ActivityRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
-    deleted_with: Nothing("newer counts replace it"),
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
-    erasure: NO_PATIENT_DATA,
-);
 
 /// Saves the counts from time to time, so that they outlive deleted files, restarted nodes and the leader.
 pub fn due_record(snapshot: &ClusterSnapshot<'_>, at: Timestamp) -> Result<Option<AlertCommand>, StateError> {

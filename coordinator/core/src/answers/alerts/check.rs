@@ -52,3 +52,6 @@ impl<'a> Check<'a> {
         }
     }
 }
+
+/// Pending work is counted up to this number, because an index can grow as large as the cluster's contents.
+pub const COUNT_MAX: usize = 10_000;

@@ -1,12 +1,16 @@
 //! Turns evidence into alerts.
 
-use super::{
-    commands::AlertCommand,
-    delays::AlertDelays,
-    records::{alert_key, alert_key_of},
-    settings::AlertSettings,
+use super::{delays::AlertDelays, settings::AlertSettings};
+use crate::{
+    data::{
+        commands::alerts::AlertCommand,
+        records::{
+            alerts::{alert_key, alert_key_of},
+            background::JobRecord,
+        },
+    },
+    storage::{nodes::snapshot::ClusterSnapshot, replicas::totals::PlacementTotals},
 };
-use crate::{background::records::JobRecord, replicas::totals::PlacementTotals, view_context::ClusterSnapshot};
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertKind, AlertState},

@@ -1,6 +1,6 @@
 //! Delays the beginning and the end of alerts, so that a brief problem sends no message, and one that keeps returning sends two.
 
-use super::{commands::AlertCommand, records::alert_key};
+use crate::data::{commands::alerts::AlertCommand, records::alerts::alert_key};
 use microtome_proto::{
     Timestamp,
     alert::{Alert, AlertKind, AlertState},

@@ -1,17 +1,23 @@
 //! Samples disk usage, and estimates when a disk will be full. The trash counts as free.
 
-use super::{commands::AlertCommand, records::DiskHistory};
 use crate::{
-    placement::room::{Disk, NodeRoom, Room},
-    state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{
+        commands::alerts::AlertCommand,
+        encoding::stored_records::StateError,
+        records::alerts::DiskHistory,
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::{
+        nodes::snapshot::ClusterSnapshot,
+        placement::room::{Disk, NodeRoom, Room},
+    },
 };
 use microtome_proto::{Timestamp, node::NodeReport, trend::RoomSample};
 use std::time::Duration;
 
 const SAMPLE_INTERVAL_MS: u64 = 3_600_000;
 /// A week, so that the rate includes a weekend.
-pub(super) const HISTORY_MS: u64 = 7 * 86_400_000;
+pub(crate) const HISTORY_MS: u64 = 7 * 86_400_000;
 /// A shorter history would take one working day for the trend.
 const HISTORY_MIN_MS: u64 = 2 * 86_400_000;
 const FORECAST_MAX: Duration = Duration::from_secs(3_650 * 86_400);

@@ -1,5 +1,6 @@
 //! `[alerts]` in the configuration.
 
+use super::evidence::admission;
 use microtome_proto::token::Secret;
 use std::{collections::BTreeMap, time::Duration};
 
@@ -18,7 +19,7 @@ pub struct AlertSettings {
     pub backup_older_than: Duration,
     pub certificate_expires_within: Duration,
     /// Set at the start, and not by the configuration.
-    pub protection: crate::admission::evidence::Protection,
+    pub protection: admission::Protection,
 }
 
 impl Default for AlertSettings {

@@ -1,17 +1,20 @@
 //! What a user has made that still works, and what needs a successor once they are disabled.
 
-use super::{made_by, views};
+use super::{list, made_by};
 use crate::{
-    accounts::{
-        owners::user_of,
-        records::{Cases, Invitations, Teams, Users},
-        shutout::maker_of,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{Invitations, Teams, Users},
+            cases::Cases,
+            schedules::Schedules,
+            shares::Shares,
+            spaces::Spaces,
+        },
+        state::reader::{StateReader, TableReader as _},
+        wording::time_in_words::time,
     },
-    schedules::records::Schedules,
-    shares::records::Shares,
-    spaces::records::Spaces,
-    state::reader::{StateError, StateReader, TableReader as _},
-    time_in_words::time,
+    people::{accounts::shutout::maker_of, owners::user_of},
 };
 use microtome_proto::{
     Timestamp, UserId,
@@ -52,7 +55,7 @@ fn links(view: &dyn StateReader, user: &UserId, at: Timestamp) -> Result<Vec<Lef
         if share.expires_at <= at || maker_of(view, &share)?.as_ref() != Some(user) {
             continue;
         }
-        let grant = views::of_share(view, &id, share, at)?;
+        let grant = list::of_share(view, &id, share, at)?;
         let kind = if grant.kind == GrantKind::S3Key { "key pair" } else { "link" };
         let label = grant.label.map(|label| format!(" for '{label}'")).unwrap_or_default();
         let state = match grant.suspended {

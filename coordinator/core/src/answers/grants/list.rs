@@ -1,18 +1,18 @@
 //! The list of grants.
 
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::{
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::{Sessions, SessionsOfUser},
+            shares::{ShareRecord, Shares},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::shares::validity::ValidShare,
+    people::{
+        access::{Action, Resource, Subject},
         owners::subject_name,
-        records::{Sessions, SessionsOfUser},
-    },
-    shares::{
-        records::{ShareRecord, Shares},
-        views::ValidShare,
-    },
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
     },
 };
 use microtome_proto::{

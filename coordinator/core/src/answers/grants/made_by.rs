@@ -2,14 +2,16 @@
 //! to the cluster, and so outlast their maker's access. Only the audit log says who made them.
 
 use crate::{
-    accounts::{
-        owners::subject_name,
-        records::{Sessions, Teams, Users},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{Sessions, Teams, Users},
+            audit::{Audit, AuditRecord},
+        },
+        state::reader::{StateReader, TableReader as _},
+        wording::time_in_words::time,
     },
-    admission::views::unexpired_keys,
-    audit::records::{Audit, AuditRecord},
-    state::reader::{StateError, StateReader, TableReader as _},
-    time_in_words::time,
+    people::{admission::holders::unexpired_keys, owners::subject_name},
 };
 use microtome_proto::{Timestamp, UserId, grant::Leftover};
 use std::collections::{BTreeMap, BTreeSet};

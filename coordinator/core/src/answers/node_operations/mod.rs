@@ -1,14 +1,13 @@
 //! Cordon, uncordon, drain and remove: the command for each, its preview, and reasons to reject it.
 
-use super::{
-    records::Nodes,
-    removal_preview::{RemovalMode, preview_removal},
-};
+pub mod removal_preview;
+
 use crate::{
-    cluster::records::awaits_review,
-    command::Command,
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{
+        commands::command::Command, encoding::stored_records::StateError, records::nodes::Nodes,
+        state::reader::TableReader as _,
+    },
+    storage::{cluster::lookup::awaits_review, nodes::snapshot::ClusterSnapshot},
 };
 use microtome_proto::{
     Code, NodeId, Problem,
@@ -16,6 +15,7 @@ use microtome_proto::{
     node_operation::{NodeOperationResult, Operation, OperationOptions, RemovalImpact},
     wording,
 };
+use removal_preview::{RemovalMode, preview_removal};
 
 /// Maximum number of materials that a refusal names. A dry run lists more.
 const NAMED_MAX: usize = 10;

@@ -2,21 +2,22 @@
 //!
 //! The preview uses the real placement. It is advisory: `apply` itself rejects a removal that would lose data.
 
-use super::status::NodeStatuses;
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    placement::{
-        clone_target::CloneConditions,
-        obstacle::{NodeObstacle, Obstacle},
-        room::Room,
-        views::count_materials,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::materials::{MaterialRecord, Materials, replicas::ReplicasByNode},
+        state::reader::TableReader as _,
     },
-    replicas::{classification::ReplicaSummary, clone_throughput, records::ReplicasByNode, totals::Counts},
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    storage::{
+        nodes::{snapshot::ClusterSnapshot, status::NodeStatuses},
+        placement::{
+            clone_target::CloneConditions,
+            obstacle::{NodeObstacle, Obstacle},
+            room::Room,
+        },
+        replicas::{classification::ReplicaSummary, clone_throughput, totals::Counts},
+        survival::wording::count_materials,
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     MaterialId, NodeId,

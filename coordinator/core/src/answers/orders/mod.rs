@@ -2,29 +2,33 @@
 //!
 //! Orders are level-triggered: each repeats until it is fulfilled or the state changes, so a lost response is harmless.
 
-use super::{
-    observations::{NodeObservation, Observations, UPLOAD_REPORT_TIMEOUT_MS},
-    status::NodeStatuses,
-};
+mod reservation;
+
 use crate::{
-    concatenation::node_choice::UploadParts,
-    materials::{
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
-        tombstones::DeletedMaterials,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::{
+                MaterialRecord, Materials,
+                replicas::{IncomingReplicas, ReplicasToDelete},
+                spec::MaterialSpec,
+            },
+            pipelines::Pipelines,
+            runs::{RunOptions, RunRecord, Runs, RunsOnNode},
+            tombstones::DeletedMaterials,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    pipelines::records::Pipelines,
-    placement::room::IDLE_AFTER_MS,
-    replicas::{
-        classification::is_last_replica,
-        records::{IncomingReplicas, ReplicasToDelete},
+    storage::{
+        concatenation::node_choice::UploadParts,
+        nodes::{
+            observations::{NodeObservation, Observations, UPLOAD_REPORT_TIMEOUT_MS},
+            snapshot::ClusterSnapshot,
+            status::NodeStatuses,
+        },
+        placement::room::IDLE_AFTER_MS,
+        replicas::classification::is_last_replica,
     },
-    runs::records::{RunOptions, RunRecord, Runs, RunsOnNode},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,

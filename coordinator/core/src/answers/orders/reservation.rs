@@ -1,11 +1,15 @@
 //! What a node is told about an upload that it is to receive, to join from parts, or to take the second copy of.
 
-use super::records::MaterialRecord;
 use crate::{
-    nodes::records::Nodes,
-    replicas::records::ReplicaRecord,
-    second_copies::choice::Wanted,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, replicas::ReplicaRecord},
+            nodes::Nodes,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::second_copies::choice::Wanted,
 };
 use microtome_proto::{
     Generation, MaterialId,

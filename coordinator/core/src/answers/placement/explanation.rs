@@ -1,18 +1,20 @@
 //! Explains where one material lies, by asking the planner about it.
 
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    nodes::status::NodeStatuses,
-    placement::{
-        clone_target::{CloneConditions, CloneRequest, Urgency},
-        obstacle::{NodeObstacle, Obstacle},
-        room::{NodeRoom, Room},
-        rule::Spread,
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, Materials},
+        state::{layout::Spread, reader::TableReader as _},
     },
-    plan_context::PlanContext,
-    replicas::plan_material::{MaterialActions, examine},
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    storage::{
+        nodes::{plan_context::PlanContext, snapshot::ClusterSnapshot, status::NodeStatuses},
+        placement::{
+            clone_target::{CloneConditions, CloneRequest, Urgency},
+            obstacle::{NodeObstacle, Obstacle},
+            room::{NodeRoom, Room},
+        },
+        replicas::plan_material::{MaterialActions, examine},
+    },
 };
 use microtome_proto::{
     MaterialId,

@@ -1,24 +1,29 @@
-//! Words the planner's totals: the work that waits, beside [what the cluster survives](crate::survival).
+//! Words the planner's totals: the work that waits, beside [what the cluster survives](crate::storage::survival).
+
+mod explanation;
 
 use crate::{
-    deletions::giving_way,
-    materials::records::Materials,
-    nodes::status::NodeStatuses,
-    placement::{
-        obstacle::{NodeObstacle, Obstacle},
-        room::{NodeRoom, Room},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::{
+                Materials,
+                replicas::{IncomingReplicaRecord, IncomingReplicas},
+            },
+            runs::RunsOnNode,
+        },
+        state::reader::TableReader as _,
     },
-    replicas::{
-        records::{IncomingReplicaRecord, IncomingReplicas},
-        totals::PlacementTotals,
+    storage::{
+        nodes::{snapshot::ClusterSnapshot, status::NodeStatuses},
+        placement::{
+            obstacle::{NodeObstacle, Obstacle},
+            room::{NodeRoom, Room},
+        },
+        replicas::totals::PlacementTotals,
+        survival::{votes::Attendance, wording::count_materials},
+        trash::giving_way,
     },
-    runs::records::RunsOnNode,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-    },
-    survival::votes::Attendance,
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     NodeId,
@@ -29,10 +34,6 @@ use std::cmp::Reverse;
 
 /// Maximum number of uploads and of runs that are named for one drain.
 const NAMED_MAX: usize = 10;
-
-pub(crate) fn count_materials(count: u64) -> String {
-    format!("{count} material{}", if count == 1 { "" } else { "s" })
-}
 
 impl ClusterSnapshot<'_> {
     pub fn placement_status(

@@ -1,28 +1,34 @@
 //! Searches cases by their own fields and those of their slides.
 
-use super::{
-    index::{IndexedCase, is_in_period},
-    materials,
-    ranking::Ranking,
-    visible::{VisibleIndex, cached},
-    word_matching::{MissingWords, SearchWords, fold_parameter, leading_numbers, parameter},
-};
+use super::materials;
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::{
+    answers::worklist::{may_describe, person},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::{CaseReaders, CaseRecord, Cases},
+            materials::{Materials, MaterialsByAge},
+            worklist::{Notes, Topic},
+        },
+        state::{
+            pagination::{PresentError, limit},
+            reader::{StateReader, TableReader as _},
+        },
+    },
+    laboratory::{
+        intake::{case_files::intake_of, progress},
+        search::{
+            index::{IndexedCase, is_in_period},
+            ranking::Ranking,
+            visible::{VisibleIndex, cached},
+            word_matching::{MissingWords, SearchWords, fold_parameter, leading_numbers, parameter},
+        },
+    },
+    people::{
+        access::{Action, Resource, Subject},
         owners::subject_name,
-        records::{CaseReaders, CaseRecord, Cases},
     },
-    intake::views::intake_of,
-    listing::pagination::{PresentError, limit},
-    materials::records::{Materials, MaterialsByAge},
-    state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
-    worklist::{
-        progress,
-        records::{Notes, Topic},
-        views::{may_describe, person},
-    },
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     CaseId, Timestamp, UserId,

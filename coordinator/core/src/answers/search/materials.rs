@@ -1,19 +1,26 @@
 //! Searches materials.
 
-use super::{
-    index::is_in_period,
-    material_group::Member,
-    ranking::Ranking,
-    visible::VisibleIndex,
-    word_matching::{SearchWords, fold_parameter},
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::records::Cases,
-    listing::pagination::{PresentError, limit},
-    materials::records::{Materials, MaterialsByAge},
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::Cases,
+            materials::{Materials, MaterialsByAge},
+        },
+        state::{
+            pagination::{PresentError, limit},
+            reader::TableReader as _,
+        },
+    },
+    laboratory::search::{
+        index::is_in_period,
+        material_group::Member,
+        ranking::Ranking,
+        visible::VisibleIndex,
+        word_matching::{SearchWords, fold_parameter},
+    },
+    people::access::{Action, Resource, Subject},
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{
     intake::Verdict,

@@ -1,33 +1,32 @@
-//! Records that a file leaves its address, and that its sender has renamed or deleted it there.
+//! Records that a sender has renamed or deleted a file at its address.
 
-use super::{commands::ArrivalCommand, records::Address, repeats, settle};
+use super::settle;
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    attributes::entries::check_size,
-    cluster::id_allocation::meta,
-    materials::{
+    changes::{
+        completion::publishing::publish,
+        departures::Mover,
         moving::move_to_case,
-        records::MaterialRecord,
-        write_record::{release_key, require_complete, require_material, store_material},
+        writing::{material::store_material, results},
     },
-    old_data::since,
-    outcome::Outcome,
-    results, schedules,
-    schedules::triggers::file_changed,
-    shares,
-    spaces::{admit_and_publish::publish, records::FilesByKey},
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    compute::{
+        finished_files::require_complete,
+        schedules::{self, triggers::file_changed},
+    },
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            arrivals::ArrivalCommand,
+            outcome::Outcome,
+        },
+        records::{materials::arrival::Address, space_files::FilesByKey},
+        state::{reader::TableReader as _, transaction::StateTransaction},
+    },
+    laboratory::{arrivals::repeats, attributes::entries::check_size},
+    storage::{materials::lookup::require_material, spaces::keys::release_key},
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp, arrival::FollowOriginal, limits::NAME_LEN_MAX, site::REPLICATED_FROM,
 };
-
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Mover {
-    Person(Timestamp),
-    /// An intake rule, or `replicate`.
-    Rule,
-}
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArrivalCommand) -> ApplyResult {
     match command {
@@ -55,30 +54,6 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Arr
         ArrivalCommand::Settle { upload, found } => settle::apply(txn, at, upload, *found)?,
     }
     Ok(Outcome::Done)
-}
-
-/// Has a file that is about to be moved remember where it has arrived. The caller stores it.
-pub(crate) fn depart(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    record: &mut MaterialRecord,
-    mover: Mover,
-) -> Result<(), ApplyError> {
-    if meta(txn)?.protocol() < since::LINEAGES {
-        return Ok(());
-    }
-    shares::apply::keep_policies(txn, id, record)?;
-    if record.origin.is_some() {
-        return Ok(());
-    }
-    schedules::owed::add(txn, id, &record.spec.terms)?;
-    record.spec.lineage.departed_from = Some(record.arrival());
-    record.spec.lineage.placed_at = None;
-    if let Mover::Person(at) = mover {
-        record.spec.lineage.is_placed_by_person = true;
-        record.spec.lineage.placed_at = Some(at);
-    }
-    Ok(())
 }
 
 fn follow(
@@ -122,7 +97,7 @@ fn rename(
     if txn.get_record::<FilesByKey>(&(space, key))?.as_ref() != Some(id) {
         return changed();
     }
-    results::apply::keep_in_folder_runs(txn, id, &before, false)?;
+    results::keep_in_folder_runs(txn, id, &before, false)?;
     schedules::owed::add(txn, id, &before.spec.terms)?;
     release_key(txn, id, &before)?;
     after.request = None;

@@ -1,65 +1,41 @@
 //! Ends the wait of an upload that continues an earlier one. A repeat goes, and a more complete slide takes its
 //! predecessor's place.
 
-use super::{
-    apply::{Mover, depart},
-    handover,
-    repeats::{avoid_taken_key, current_upload, remember_id},
-};
 use crate::{
-    annotations::rescale::Scale,
-    apply_error::ApplyError,
-    attributes::entries::keep_attached,
-    audit::{events::AuditEvent, log::append_automatic},
-    deletions::removing::{Deleter, remove},
-    holds,
-    materials::{
-        lineage::Lineage,
-        records::MaterialRecord,
-        write_record::{release_key, require_material, store_material},
+    changes::{
+        completion::publishing::retire_overwritten,
+        departures::{Mover, depart},
+        removal::{Deleter, remove},
+        writing::material::store_material,
     },
-    old_data::since,
-    shares::file_tree::Found,
-    spaces::{
-        admit_and_publish::{OVERWRITE_GRACE_MS, retire_overwritten},
-        records::FilesByKey,
+    data::{
+        commands::{apply_error::ApplyError, arrivals::Comparison},
+        records::{
+            deletions::OVERWRITE_GRACE_MS,
+            materials::{Found, MaterialRecord, lineage::Lineage},
+            space_files::FilesByKey,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::{
+        arrivals::{
+            handover,
+            index::keep_listed,
+            repeats::{current_upload, remember_id},
+        },
+        attributes::entries::keep_attached,
+    },
+    safekeeping::{
+        audit::{events::AuditEvent, log::append_automatic},
+        holds,
+    },
+    storage::{materials::lookup::require_material, spaces::keys::release_key},
 };
-use microtome_proto::{
-    MaterialId, Timestamp, deletion::DeletionKind, internal::ReplicaContents, site::REPLICATED_FROM,
-};
-use serde::{Deserialize, Serialize};
+use microtome_proto::{MaterialId, Timestamp, deletion::DeletionKind, site::REPLICATED_FROM};
 use std::mem;
 
 /// Time for a completed slide to get its replicas. Its predecessor stays this long even where files skip the trash.
 const PREDECESSOR_KEPT_MS: u64 = 3_600_000;
-
-/// How an upload relates to the earlier one.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Comparison {
-    /// It is a repeat, and the earlier one is intact or deleted.
-    Equal,
-    Completes(Scale),
-    /// It lacks some of the earlier one.
-    Differs,
-    /// The earlier one cannot be read, or is no level of the new slide. Both stay.
-    Unknown,
-}
-
-impl Comparison {
-    pub fn of(earlier: &ReplicaContents, upload: &ReplicaContents) -> Self {
-        if !earlier.hashes.is_subset(&upload.hashes) {
-            return Self::Differs;
-        }
-        match (earlier.levels.first(), upload.levels.first()) {
-            (None, _) => Self::Completes(Scale::SAME),
-            (Some(&from), Some(&to)) if upload.levels.contains(&from) => Self::Completes(Scale { from, to }),
-            _ => Self::Unknown,
-        }
-    }
-}
 
 pub(super) fn apply(
     txn: &mut StateTransaction<'_>,
@@ -181,23 +157,6 @@ fn move_to_predecessor(
         release_key(txn, id, upload)?;
         txn.put::<FilesByKey>(&location, id)?;
         upload.spec.terms.key.clone_from(&place.key);
-    }
-    Ok(())
-}
-
-/// Gives a file that has lost its key to the upload another one.
-pub(crate) fn keep_listed(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    file: &mut MaterialRecord,
-) -> Result<(), ApplyError> {
-    match avoid_taken_key(txn, file) {
-        Err(ApplyError::Rejected(..)) => file.spec.terms.key = None,
-        chosen => chosen?,
-    }
-    if let Some(location) = file.spec.terms.space.clone().zip(file.spec.terms.key.clone()) {
-        file.left_key_at = None;
-        txn.put::<FilesByKey>(&location, id)?;
     }
     Ok(())
 }

@@ -1,44 +1,33 @@
 //! The command that sets attributes, and its preview.
 
-use super::{
-    entries::{self, Metadata},
-    undo,
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    apply_error::{ApplyError, ApplyResult, reject},
-    audit::{
+    changes::{wanted_hashes, writing::material::store_material},
+    compute::{finished_files::require_complete, runs::pixel_sizes::name_of_size, schedules::triggers::file_changed},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            attributes::AttributeRows,
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{actor::Actor, attributes::Metadata, materials::MaterialRecord},
+        state::{reader::StateReader, transaction::StateTransaction},
+    },
+    laboratory::attributes::{earlier_values, entries},
+    people::access::{
+        self,
+        question::{Action, Resource},
+        subject::Subject,
+    },
+    safekeeping::audit::{
         events::AuditEvent,
         log::{append, automatic},
     },
-    command::Actor,
-    materials::{
-        records::MaterialRecord,
-        write_record::{require_complete, store_material},
-    },
-    outcome::Outcome,
-    runs::pixel_sizes::name_of_size,
-    schedules::triggers::file_changed,
-    state::{
-        reader::{StateError, StateReader},
-        transaction::StateTransaction,
-    },
 };
 use microtome_proto::{Code, MaterialId, Timestamp, attributes::AttributeChanges, calibration::corrected_pixel_size};
-use serde::{Deserialize, Serialize};
 
 /// Names in one entry of the audit log.
 const AUDITED_NAMES_MAX: usize = 10;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct AttributeRows {
-    pub names: Vec<String>,
-    /// Each file with a value for each name.
-    pub rows: Vec<(MaterialId, Vec<String>)>,
-    /// When the sheet was attached from which they come. What they replace is then kept.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub sheet: Option<Timestamp>,
-}
 
 pub(crate) fn set(
     txn: &mut StateTransaction<'_>,
@@ -51,11 +40,11 @@ pub(crate) fn set(
         let mut metadata = before.spec.terms.metadata.clone();
         let names = entries::set(&mut metadata, &table.names, values).names;
         if !names.is_empty() {
-            undo::remember(txn, id, &before.spec.terms.metadata, &names, table.sheet)?;
+            earlier_values::remember(txn, id, &before.spec.terms.metadata, &names, table.sheet)?;
             store(txn, at, by, id, &before, metadata, names)?;
             // A sheet would put a whole source ahead of the slide for which somebody waits.
             if table.sheet.is_none() && before.source.is_some() {
-                crate::sources::work::want(txn, at, id)?;
+                wanted_hashes::want(txn, at, id)?;
             }
         }
     }
@@ -133,7 +122,7 @@ fn changeable(view: &dyn StateReader, caller: &Subject, id: &MaterialId) -> Resu
     let record = require_complete(&StateTransaction::new(view), id)?;
     // "Unchanged" would tell a value to somebody who may not read it.
     for action in [Action::Change, Action::ReadAttributes] {
-        if let Err(refusal) = crate::access::decide(view, caller, action, Resource::Material(id, &record))? {
+        if let Err(refusal) = access::decide(view, caller, action, Resource::Material(id, &record))? {
             return reject(refusal.code, refusal.reason);
         }
     }

@@ -1,15 +1,16 @@
 //! Records viewings and downloads in the audit log, and as the last use of their materials.
 
-use super::{events::AuditEvent, log::append};
 use crate::{
-    apply_error::ApplyResult,
-    command::Actor,
-    materials::{
-        records::{ArchiveStage, Materials},
-        write_record::store_material,
+    changes::writing::material::store_material,
+    data::{
+        commands::{apply_error::ApplyResult, outcome::Outcome},
+        records::{
+            actor::Actor,
+            materials::{ArchiveStage, Materials},
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    outcome::Outcome,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    safekeeping::audit::{events::AuditEvent, log::append},
 };
 use microtome_proto::{Timestamp, internal::DetailedAccess};
 

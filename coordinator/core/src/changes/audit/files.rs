@@ -1,16 +1,18 @@
 //! Moves the oldest entries from the cluster state into held materials. Nothing else removes an entry.
 
-use super::records::{Audit, AuditChain, AuditFile, AuditFiles, EntrySpan};
 use crate::{
-    apply_error::{ApplyError, reject},
-    materials::{
-        records::MaterialRecord,
-        write_record::{require_complete, store_material},
+    changes::writing::material::store_material,
+    compute::finished_files::require_complete,
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::StateError,
+        records::audit::{Audit, AuditChain, AuditFile, AuditFiles, EntrySpan},
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
+    safekeeping::audit::audit_file::HOLD_REASON,
 };
 use microtome_proto::{
     Code, Timestamp,
@@ -20,12 +22,8 @@ use std::collections::VecDeque;
 
 /// A file is read in one piece, so it has at most this many entries, and about this many bytes of details.
 const FILE_ENTRIES_MAX: u64 = 10_000;
-const FILE_DETAILS_LEN_MAX: usize = 8 << 20;
-const HOLD_REASON: &str = "part of the audit log";
 
-pub(crate) fn is_audit_file(material: &MaterialRecord) -> bool {
-    material.hold.legal_hold.as_deref() == Some(HOLD_REASON)
-}
+const FILE_DETAILS_LEN_MAX: usize = 8 << 20;
 
 /// Whether the state has more entries than it should.
 pub fn is_file_due(view: &dyn StateReader, entries_max: u64) -> Result<bool, StateError> {

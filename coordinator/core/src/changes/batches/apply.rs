@@ -1,29 +1,42 @@
 //! Batches: one run per input or group of inputs, except for inputs with a previous result.
 
-use super::{
-    backlog::Backlog,
-    progress::{count_end, require_batch, store},
-    records::{BatchRecord, RunsByBatch, RunsByDedupKey},
-    reuse::{dedup_key, find_previous_run},
-};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    batches::reuse::Reuse,
-    cluster::id_allocation::{meta, next_counter},
-    idempotency::{RequestRecord, Requests, key_reused, previous_request},
-    listing,
-    materials::{self, records::Materials},
-    old_data::since,
-    outcome::Outcome,
-    pipelines::commands::NewBatch,
-    results::outdated::despite_same_request,
-    runs::{
-        self,
-        records::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
+    changes::{
+        runs::{
+            batch_progress::{count_end, require_batch, store},
+            ending,
+        },
+        writing::run,
     },
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    compute::{
+        batches::reuse::{Reuse, dedup_key, find_previous_run},
+        results::outdated::despite_same_request,
+        runs,
+    },
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            pipelines::NewBatch,
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            batches::{Backlog, BatchRecord, RunsByBatch, RunsByDedupKey},
+            materials::Materials,
+            requests::{RequestRecord, Requests},
+            runs::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
+    },
+    laboratory::listing,
+    storage::{
+        cluster::id_allocation::{meta, next_counter},
+        idempotency::{key_reused, previous_request},
+        materials,
     },
 };
 use microtome_proto::{
@@ -63,7 +76,7 @@ pub(crate) fn start(
     }
     let mut names = Vec::new();
     for input in &new.inputs {
-        names.push(materials::write_record::require_material(txn, input)?.spec.name);
+        names.push(materials::lookup::require_material(txn, input)?.spec.name);
     }
     // The inputs and the name of each run.
     let runs: Vec<(&[MaterialId], String)> = if new.together && count != 1 {
@@ -136,7 +149,7 @@ pub(super) fn add_run(
     }
     record.options.batch = Some(batch.clone());
     record.options.dedup_key = Some(key.clone());
-    let run = runs::write_record::submit(txn, &record)?;
+    let run = run::submit(txn, &record)?;
     txn.put::<RunsByDedupKey>(&key, &run)?;
     txn.put::<RunsByBatch>(&(batch.clone(), run.clone()), &())?;
     Ok((run, record.state))
@@ -144,14 +157,14 @@ pub(super) fn add_run(
 
 fn is_outdated(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
     Ok(meta(txn)?.protocol() >= since::CALIBRATION
-        && !despite_same_request(txn, &runs::write_record::require_run(txn, run)?)?.is_empty())
+        && !despite_same_request(txn, &runs::lookup::require_run(txn, run)?)?.is_empty())
 }
 
 fn has_unusable_output(txn: &StateTransaction<'_>, run: &RunId) -> Result<bool, ApplyError> {
     if meta(txn)?.protocol() < since::TRASHED_OUTPUTS {
         return Ok(false);
     }
-    for output in runs::write_record::require_run(txn, run)?.outputs {
+    for output in runs::lookup::require_run(txn, run)?.outputs {
         let Some(file) = txn.get_record::<Materials>(&output.material)? else { continue };
         let is_lost = file.readable().next().is_none() && file.verified_archive().is_none();
         if is_lost || file.is_trashed() {
@@ -175,7 +188,7 @@ pub(crate) fn cancel(txn: &mut StateTransaction<'_>, at: Timestamp, batch: &Batc
     for run in unfinished_runs(txn)? {
         let is_own = |run: &RunRecord| run.options.batch.as_ref() == Some(batch) && !run.state.is_final();
         if txn.get_record::<Runs>(&run)?.as_ref().is_some_and(is_own) {
-            runs::ending::cancel(txn, at, &run)?;
+            ending::cancel(txn, at, &run)?;
         }
     }
     Ok(Outcome::Done)
@@ -187,6 +200,6 @@ fn unfinished_runs(view: &dyn StateReader) -> Result<Vec<RunId>, StateError> {
     let on_nodes = view.scan_keys::<RunsOnNode>(&[], None).map(|key| Ok(key?.1));
     let mut all: Vec<_> =
         waiting.chain(on_nodes).chain(view.scan_keys::<SuspendedRuns>(&[], None)).collect::<Result<_, _>>()?;
-    all.sort_by_cached_key(crate::state::key_encoding::run);
+    all.sort_by_cached_key(key_encoding::run);
     Ok(all)
 }

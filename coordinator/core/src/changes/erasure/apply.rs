@@ -1,26 +1,31 @@
 //! Erases files and cases.
 
-use super::{ERASED, runs};
+use super::runs;
 use crate::{
-    accounts::records::Cases,
-    apply_error::ApplyError,
-    audit::{events::AuditEvent, log::append},
-    cluster::id_allocation::next_counter,
-    command::Actor,
-    deletions::{self, commands::Way, removing::Deleter},
-    materials::{
-        records::Materials,
-        same_bytes::{hash_of, same_bytes},
-        write_record::{discard, write_with_indexes},
+    changes::{
+        removal::Deleter,
+        trash,
+        writing::{material::discard, material_indexes::write_with_indexes},
     },
-    recovery::records::ChangedSinceBackup,
-    results::dependents::{Dependents, runs_on},
-    second_sites::conflicts::Conflicts,
-    shares,
-    some_of::some_of,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    compute::results::dependents::Dependents,
+    data::{
+        commands::{apply_error::ApplyError, deletions::Way},
+        encoding::stored_records::StateError,
+        records::{
+            actor::Actor, cases::Cases, materials::Materials, recovery::ChangedSinceBackup, second_sites::Conflicts,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
+        wording::some_of::some_of,
+    },
+    laboratory::listing::runs_on::runs_on,
+    people::accounts::grant_ending,
+    safekeeping::{
+        audit::{events::AuditEvent, log::append},
+        erasure::ERASED,
+    },
+    storage::{
+        cluster::id_allocation::next_counter,
+        materials::same_bytes::{hash_of, same_bytes},
     },
 };
 use microtome_proto::{CaseId, MaterialId, RunId, Timestamp, share::ShareTarget};
@@ -46,11 +51,11 @@ pub(crate) fn erase(
     for id in cases {
         append(txn, at, by.clone(), AuditEvent::new("erase_case", id))?;
         if txn.get_record::<Cases>(id)?.is_some_and(|case| case.deleted_at.is_none()) {
-            deletions::cases::delete(txn, Deleter::new(at, Some(by), &Way::ForGood), id)?;
+            trash::cases::delete(txn, Deleter::new(at, Some(by), &Way::ForGood), id)?;
         }
-        deletions::cases::take(txn, id)?;
+        trash::cases::take(txn, id)?;
     }
-    shares::apply::remove_where(txn, |share| match &share.target {
+    grant_ending::remove_where(txn, |share| match &share.target {
         ShareTarget::Case(id) => cases.contains(id),
         ShareTarget::Material(id) => gone.contains(id),
         ShareTarget::Space(_) | ShareTarget::AllSpaces => false,
@@ -74,7 +79,7 @@ fn delete_file(
         affected.extend(dependents.runs.into_iter().map(|(run, _)| run));
         affected.extend(file.origin.as_ref().map(|origin| origin.run.clone()));
         if !file.is_deleted_for_good() {
-            deletions::apply::delete(txn, Deleter::new(at, Some(by), &Way::ForGood), id)?;
+            trash::apply::delete(txn, Deleter::new(at, Some(by), &Way::ForGood), id)?;
         }
         // Results that a standby has set aside do not follow by themselves.
         for result in dependents.files.keys() {

@@ -1,18 +1,20 @@
 //! Takes the names of erased files, and the texts of their annotations, out of runs.
 
-use super::ERASED;
 use crate::{
-    apply_error::ApplyError,
-    results::{
-        apply::{RESULTS_DELETED, is_gone},
-        dependents::runs_on,
+    changes::{
+        runs::ending,
+        writing::{
+            results::{RESULTS_DELETED, is_gone},
+            run::store_run,
+        },
     },
-    runs::{
-        ending,
-        records::{RunProvenances, RunRecord, Runs},
-        write_record::store_run,
+    data::{
+        commands::apply_error::ApplyError,
+        records::runs::{RunProvenances, RunRecord, Runs},
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::listing::runs_on::runs_on,
+    safekeeping::erasure::ERASED,
 };
 use microtome_proto::{MaterialId, RunId, Timestamp, run::Tails};
 use serde_json::{Value, json};

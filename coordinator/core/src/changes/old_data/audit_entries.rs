@@ -1,15 +1,15 @@
 //! Gives the audit entries from before the hash chain one common hash.
 
 use crate::{
-    audit::{
-        events::AuditEvent,
-        log::append_automatic,
-        records::{Audit, AuditChain},
+    data::{
+        encoding::stored_records::StateError,
+        records::audit::{Audit, AuditChain},
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
 };
 use microtome_proto::{
     Timestamp,

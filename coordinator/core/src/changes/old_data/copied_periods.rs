@@ -1,15 +1,19 @@
 //! Before protocol 11, a place's periods were copied onto each file that arrived there.
 
 use crate::{
-    accounts::cases::require_case,
-    apply_error::ApplyError,
-    cluster::records::Meta,
-    materials::write_record::{require_material, store_material},
-    retention::place_periods::fill_in,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    changes::writing::material::store_material,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::StateError,
+        records::cluster::Meta,
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
+    laboratory::cases::apply::require_case,
+    safekeeping::retention::place_periods::fill_in,
+    storage::materials::lookup::require_material,
 };
 use microtome_proto::{CaseId, MaterialId, Timestamp, material::StorageOptions, protocol::ONE_TRASH};
 

@@ -3,35 +3,27 @@
 //! Before protocol 11, that was the 24-hour trash, and the trash of second sites. A description beside a replica still
 //! knows only the mark, so a recovery gives such files too.
 
-use super::since;
 use crate::{
-    deletions::{
-        records::{FormerPlace, Removal, remove_if_empty},
-        removing::{Deleter, as_removed, is_copy, join, period_s},
+    changes::{
+        removal::{Deleter, as_removed, is_copy, join, period_s},
+        set_aside::write_mirrored,
+        writing::{material_indexes::material_index, results::follows_trashed_input},
     },
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
-        write_record::material_index,
+    data::{
+        encoding::stored_records::{StateError, Table as _, decode_part},
+        records::materials::{MaterialRecord, Materials, removal::Removal, state::FileState},
+        state::{
+            index_updates::reindex,
+            reader::{StateReader as _, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
-    results::apply::follows_trashed_input,
-    second_sites,
-    standby::{records::is_standby, set_aside::write_mirrored},
-    state::{
-        index_updates::reindex,
-        reader::{StateError, StateReader as _, Table as _, TableReader as _, decode_part},
-        transaction::StateTransaction,
-    },
+    safekeeping::second_sites,
+    storage::{cluster::role::is_standby, trash::index::remove_if_empty},
 };
 use microtome_proto::{MaterialId, Timestamp, deletion::DeletionKind, protocol::ONE_TRASH};
 use serde::{Deserialize, de::IgnoredAny};
-
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Hidden {
-    /// `None` for a held file that a standby has set aside. Its expiry date says when it ends.
-    pub until: Option<Timestamp>,
-    pub former_place: Option<FormerPlace>,
-}
 
 /// Enough of a record to see that it is that of a live file, as nearly all are.
 #[derive(Deserialize)]
@@ -74,7 +66,7 @@ pub(crate) fn move_over(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Mate
     let kind = kind_of(&file);
     let mut until = file.trashed_until().or(file.spec.terms.expires_at).unwrap_or(at);
     let has_had_its_period = file.is_set_aside()
-        || (second_sites::records::keep_s(txn, &file.spec.terms)?.is_some() && is_copy(txn, id, &file)?);
+        || (second_sites::lookup::keep_s(txn, &file.spec.terms)?.is_some() && is_copy(txn, id, &file)?);
     if !has_had_its_period {
         until = until.max(at.plus_millis(period_s(txn, kind, id, &file)?.unwrap_or(0).saturating_mul(1_000)));
     }

@@ -11,6 +11,4 @@ pub mod copied_periods;
 pub mod hidden;
 pub(crate) mod moved_outputs;
 pub(crate) mod raising;
-pub(crate) mod since;
-pub(crate) mod superseded_regions;
 pub(crate) mod two_trashes;

@@ -1,11 +1,14 @@
 //! Before protocol 8, results did not follow their inputs. A move took along the outputs that lay beside the input.
 
-use crate::{
-    apply_error::ApplyError,
-    listing::records::{InScope, ListScope},
-    materials::records::{MaterialRecord, Materials},
-    runs::records::{RunRecord, Runs},
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+use crate::data::{
+    commands::apply_error::ApplyError,
+    encoding::key_encoding,
+    records::{
+        listing::{InScope, ListScope},
+        materials::{MaterialRecord, Materials},
+        runs::{RunRecord, Runs},
+    },
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{MaterialId, material::StorageOptions};
 use std::collections::BTreeMap;

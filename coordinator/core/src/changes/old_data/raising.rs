@@ -1,23 +1,28 @@
 //! Brings the records up to date, in the log entry that raises the protocol.
 
-use super::{hidden, since};
+use super::hidden;
 use crate::{
-    accounts::{
-        case_numbers::{CasesByNumber, case_with_number, number_in_team},
-        records::Cases,
-        shutout,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::{Cases, CasesByNumber},
+            cluster::Meta,
+            intake::IntakeRules,
+            listing::ScopesBuilt,
+            schedules::Schedules,
+            shares::Shares,
+            space_files::SpaceTotals,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    cluster::{id_allocation::meta, records::Meta},
-    intake::{announcements, records::IntakeRules, views::rules},
-    listing::records::ScopesBuilt,
-    recovery::described_cases::queue_cases,
-    schedules::records::Schedules,
-    shares::records::Shares,
-    spaces::{first_use, records::SpaceTotals},
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    laboratory::{
+        cases::numbers::{case_with_number, number_in_team},
+        intake::{announcements, case_files::rules},
+        listing::first_use_of_space,
     },
+    people::accounts::shutout,
+    safekeeping::recovery::described_cases::queue_cases,
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     Timestamp,
@@ -81,7 +86,7 @@ fn record_spaces(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
     for entry in txn.scan_records::<IntakeRules>(&[], None) {
         names.extend(entry?.1.spaces);
     }
-    names.iter().try_for_each(|name| first_use::record(txn, name))
+    names.iter().try_for_each(|name| first_use_of_space::record(txn, name))
 }
 
 /// Indexes all cases by the present key of their number.

@@ -1,35 +1,37 @@
 //! The rules for removing a file before protocol 11.
 //!
-//! There was a second trash, in which a file stayed [hidden](super::hidden) for 24 hours. Expiry was final, and an undo
+//! There was a second trash, in which a file stayed [hidden](crate::changes::old_data::hidden) for 24 hours. Expiry was final, and an undo
 //! ended a file's links.
 
-use super::since;
 use crate::{
-    accounts::cases::check_case_exists,
-    apply_error::{ApplyError, ApplyResult, reject},
-    arrivals::settle::keep_listed,
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::next_counter,
-    deletions::{
-        records::FormerPlace,
-        removing::{Deleter, is_copy, is_in_deleted_case, remove},
+    changes::{
+        removal::{Deleter, is_copy, is_in_deleted_case, remove},
+        writing::{
+            material::{discard, store_material},
+            old_data::{end_being_aside, expiry, own_expiry},
+            results,
+        },
     },
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
-        write_record::{discard, release_key, require_complete, require_material, store_material},
+    compute::finished_files::require_complete,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            deletions::OVERWRITE_GRACE_MS,
+            materials::{MaterialRecord, Materials, state::FileState},
+            space_files::FilesByKey,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    outcome::Outcome,
-    results,
-    retention::lifetime::Lifetime,
-    second_sites::records::keep_s,
-    shares,
-    spaces::{admit_and_publish::OVERWRITE_GRACE_MS, records::FilesByKey},
-    standby::set_aside::show_work_again,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    people::accounts::grant_ending,
+    safekeeping::{
+        audit::{events::AuditEvent, log::append_automatic},
+        second_sites::lookup::keep_s,
     },
+    storage::{materials::lookup::require_material, spaces::keys::release_key},
 };
 use microtome_proto::{CaseId, Code, MaterialId, Timestamp, deletion::DeletionKind, share::ShareTarget};
 use std::collections::BTreeSet;
@@ -60,7 +62,7 @@ pub(crate) fn unhide(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materia
         return store_material(txn, at, id, Some(&before), after);
     }
     if since::has_grants(txn)? {
-        results::apply::check_restore(txn, id, &before)?;
+        results::check_restore(txn, id, &before)?;
     }
     if let (Some(space), Some(key)) = (&before.spec.terms.space, &before.spec.terms.key) {
         let location = (space.clone(), key.clone());
@@ -75,56 +77,9 @@ pub(crate) fn unhide(txn: &mut StateTransaction<'_>, at: Timestamp, id: &Materia
     store_material(txn, at, id, Some(&before), after)
 }
 
-/// Returns what a result became when its input was hidden or shown again, with the action for the audit log.
-pub(crate) fn follow_input(
-    at: Timestamp,
-    result: &MaterialRecord,
-    input_before: &MaterialRecord,
-    input: &MaterialRecord,
-    other_input_until: Option<Timestamp>,
-) -> Option<(MaterialRecord, &'static str)> {
-    let is_held = result.hold_reason(at).is_some();
-    let until = match input.trashed_until() {
-        _ if result.was_removed() => return None,
-        // A result that was hidden by itself stays so.
-        None if result.trashed_until() != input_before.trashed_until() => return None,
-        None if is_held => None,
-        None => other_input_until,
-        Some(_) if is_held => return None,
-        Some(until) => result.trashed_until().or(Some(until)),
-    };
-    let mut after = result.clone();
-    after.set_trashed_until(until);
-    Some((after, if until.is_some() { "trash_material" } else { "restore_material" }))
-}
-
 /// Deleting a hidden file was final.
 pub(crate) fn is_deleted_twice(txn: &StateTransaction<'_>, file: &MaterialRecord) -> Result<bool, StateError> {
     Ok(file.is_trashed() && !is_in_deleted_case(txn, file)?)
-}
-
-/// Returns when a file was to expire. An upload could expire on its way, and a file in the trash before its time.
-pub(crate) fn expiry(file: &MaterialRecord) -> Option<Timestamp> {
-    file.after_hold(Lifetime::own(file).end().into_iter().chain(file.trashed_until()).min()?)
-}
-
-/// The trash promised no more than a file's own expiry.
-pub(crate) fn within_own_expiry(file: &MaterialRecord, until: Timestamp) -> Timestamp {
-    own_expiry(file).map_or(until, |end| end.min(until))
-}
-
-fn own_expiry(file: &MaterialRecord) -> Option<Timestamp> {
-    file.after_hold(Lifetime::own(file).end()?)
-}
-
-/// A hidden file that followed its case or input into the trash kept its earlier end.
-pub(crate) fn keep_hidden_end(before: &MaterialRecord, after: &mut MaterialRecord) {
-    if let FileState::Removed(removal) = &mut after.state
-        && let Some(until) = before.trashed_until().filter(|until| *until > removal.at)
-    {
-        removal.until = until;
-        removal.was_hidden = true;
-    }
 }
 
 /// Such a file was hidden again after an undo.
@@ -139,7 +94,7 @@ pub(crate) fn stay_hidden(before: &MaterialRecord, after: &mut MaterialRecord) {
 /// Ends the links of files that have returned, unless protocol 11 applies.
 pub(crate) fn end_links(txn: &mut StateTransaction<'_>, files: &BTreeSet<MaterialId>) -> Result<(), StateError> {
     if !files.is_empty() && !since::has_one_trash(txn)? {
-        shares::apply::remove_where(
+        grant_ending::remove_where(
             txn,
             |share| matches!(&share.target, ShareTarget::Material(id) if files.contains(id)),
         )?;
@@ -148,7 +103,7 @@ pub(crate) fn end_links(txn: &mut StateTransaction<'_>, files: &BTreeSet<Materia
 }
 
 pub(crate) fn end_links_of_case(txn: &mut StateTransaction<'_>, id: &CaseId) -> Result<(), StateError> {
-    shares::apply::remove_where(txn, |share| share.target == ShareTarget::Case(id.clone())).map(drop)
+    grant_ending::remove_where(txn, |share| share.target == ShareTarget::Case(id.clone())).map(drop)
 }
 
 /// Retires a file whose key another has taken.
@@ -244,57 +199,10 @@ fn keep_hidden(
         return Ok(false);
     }
     // It shares the fate of its input, whose time ends with its own.
-    if results::apply::follows_trashed_input(txn, id, file)? {
+    if results::follows_trashed_input(txn, id, file)? {
         return Ok(true);
     }
     let Some(deletion) = remove(txn, Deleter::automatic(at), DeletionKind::Files, id, file)? else { return Ok(false) };
     append_automatic(txn, at, AuditEvent::new("delete_material", id).with(format!("after 24 hours, {deletion}")))?;
     Ok(true)
-}
-
-/// Hides a file at a standby. A held one could not be in the trash, and expired after its hold instead.
-pub(crate) fn set_aside(at: Timestamp, until: Timestamp, former: FormerPlace, file: &mut MaterialRecord) {
-    let is_held = file.hold_reason(at).is_some();
-    file.spec.terms.expires_at = is_held.then_some(until);
-    file.respell_state(|stored| {
-        stored.kept = None;
-        stored.set_aside = Some(former);
-        stored.trashed_until = (!is_held).then_some(until);
-    });
-}
-
-/// Makes a hidden file that was set aside an ordinary one, if a change moves it or shows it again.
-pub(crate) fn follow_change(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    before: &MaterialRecord,
-    after: &mut MaterialRecord,
-) -> Result<(), ApplyError> {
-    if has_place(after) || (before.is_trashed() && !after.is_trashed()) {
-        end_being_aside(txn, id, after)?;
-    }
-    Ok(())
-}
-
-fn has_place(file: &MaterialRecord) -> bool {
-    file.spec.terms.case.is_some() || file.spec.terms.space.is_some()
-}
-
-fn end_being_aside(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    file: &mut MaterialRecord,
-) -> Result<(), ApplyError> {
-    let Some(former) = file.former_place().cloned() else { return Ok(()) };
-    file.respell_state(|stored| stored.set_aside = None);
-    file.sequence = next_counter(txn, |meta| &mut meta.material_last)?;
-    file.spec.terms.expires_at = None;
-    if !has_place(file) && check_case_exists(txn, former.case.as_ref()).is_ok() {
-        file.spec.owner = former.owner;
-        file.spec.terms.case = former.case;
-        file.spec.terms.space = former.space;
-        file.spec.terms.key = former.key;
-        keep_listed(txn, id, file)?;
-    }
-    Ok(show_work_again(txn, id)?)
 }

@@ -1,36 +1,41 @@
 //! Recovery from an outdated or lost cluster state: raises counters and recreates materials from their replicas.
 
-use super::{
-    commands::{Adoption, RecoveryCommand},
-    descriptions, review,
-};
+use super::{described_cases, newer_descriptions};
 use crate::{
-    accounts::records::{Cases, Users},
-    apply_error::{ApplyError, ApplyResult, reject},
-    archive::tasks::ArchiveTasks,
-    arrivals::handover,
-    cluster::{
-        create_or_restore::{CounterMargins, Founding, founding, skip_numbers},
-        id_allocation::{meta, next_counter},
-        records::Meta,
+    changes::{old_data::hidden, writing::material::store_material},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            recovery::{Adoption, RecoveryCommand},
+        },
+        encoding::stored_records::StateError,
+        records::{
+            accounts::Users,
+            archives::ArchiveTasks,
+            cases::Cases,
+            cluster::{Founding, Meta},
+            materials::{
+                ArchiveRecord, ArchiveStage, MaterialRecord, Materials,
+                portable::{Findings, PortableFile},
+                replicas::ReplicaRecord,
+            },
+            pipelines::Pipelines,
+            runs::Runs,
+            space_files::FilesByKey,
+            tombstones::{DeletedMaterials, DeletedRecord},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    materials::{
-        portable::{Findings, PortableFile},
-        records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
-        tombstones::{self, DeletedMaterials, DeletedRecord},
-        write_record::store_material,
-    },
-    nodes,
-    old_data::{hidden, since},
-    outcome::Outcome,
-    pipelines::records::Pipelines,
-    recovery::described_cases::DescribedCase,
-    replicas::records::ReplicaRecord,
-    runs::records::Runs,
-    spaces::records::FilesByKey,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    laboratory::arrivals::handover,
+    safekeeping::recovery::{described_cases::DescribedCase, descriptions, lost_cases, review},
+    storage::{
+        cluster::{
+            create_or_restore::{CounterMargins, founding, skip_numbers},
+            id_allocation::{meta, next_counter},
+        },
+        materials::tombstones,
+        nodes,
     },
 };
 use microtome_proto::{
@@ -63,11 +68,13 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Rec
             Ok(Outcome::Adopted { materials: adopted.collect::<Result<_, _>>()? })
         }
         RecoveryCommand::MergeDescriptions { descriptions } => {
-            descriptions.iter().try_for_each(|(id, blake3, found)| descriptions::merge(txn, at, id, blake3, found))?;
+            descriptions
+                .iter()
+                .try_for_each(|(id, blake3, found)| newer_descriptions::merge(txn, at, id, blake3, found))?;
             Ok(Outcome::Done)
         }
         RecoveryCommand::DescriptionsStored { node, versions } => descriptions::confirm(txn, node, versions),
-        RecoveryCommand::DescribeCases { records } => super::described_cases::renew(txn, at, *records),
+        RecoveryCommand::DescribeCases { records } => described_cases::renew(txn, at, *records),
         RecoveryCommand::EndReview { revoke } => review::end(txn, *revoke),
         RecoveryCommand::Delete { materials } => delete(txn, at, materials),
     }
@@ -234,7 +241,7 @@ pub(super) fn resolve_case(
     let Some(case) = record.spec.terms.case.clone() else { return Ok(None) };
     let mut notes = Vec::new();
     if let Some(described) = described
-        && let Some(recovered) = super::lost_cases::recover(txn, &case, described, &mut notes)?
+        && let Some(recovered) = lost_cases::recover(txn, &case, described, &mut notes)?
     {
         record.spec.terms.case = Some(recovered);
         return Ok(if notes.is_empty() { None } else { Some(notes.join("; ")) });

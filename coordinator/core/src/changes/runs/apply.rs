@@ -1,29 +1,41 @@
 //! The run state machine: waiting → initializing → running → finalizing → done or error.
 //!
-//! A run returns to waiting if an attempt is interrupted. It can be paused ([`super::pausing`]) until its program exits and
+//! A run returns to waiting if an attempt is interrupted. It can be paused ([`crate::changes::runs::pausing`]) until its program exits and
 //! cancelled in any non-final state. An attempt's materials are either published once or deleted. A run on a slide can
 //! be split across nodes ([`shards`]).
 
 use super::{
-    commands::NewRun,
     ending::{discard_unpublished, end, fail, finish},
-    records::{ATTEMPTS_MAX, NO_ATTEMPT, RunRecord},
-    write_record::{require_attempt, require_run, store_run, submit},
+    pipelines, result_keys,
 };
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_generation,
-    holds,
-    idempotency::{RequestRecord, key_reused, previous_request},
-    materials,
-    materials::records::Materials,
-    nodes,
-    old_data::since,
-    outcome::Outcome,
-    pipelines, results,
-    runs::records::{RunOptions, STOPPED},
-    spaces,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    changes::{
+        completion::publishing,
+        holds,
+        writing::{
+            results,
+            run::{require_attempt, store_run, submit},
+        },
+    },
+    compute::runs::lookup::require_run,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            runs::NewRun,
+        },
+        records::{
+            materials::Materials,
+            requests::RequestRecord,
+            runs::{ATTEMPTS_MAX, NO_ATTEMPT, RunOptions, RunRecord, STOPPED},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    storage::{
+        cluster::id_allocation::next_generation,
+        idempotency::{key_reused, previous_request},
+        materials, nodes,
+    },
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -61,7 +73,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         );
     }
     for input in &params.inputs {
-        if materials::write_record::require_material(txn, input)?.is_partial() {
+        if materials::lookup::require_material(txn, input)?.is_partial() {
             return reject(Code::NotFound, format!("there is no material {input}"));
         }
     }
@@ -158,7 +170,7 @@ pub(crate) fn done(
     }
     let before = require_attempt(txn, run, attempt)?;
     if since::has_grants(txn)?
-        && let Some(input) = results::apply::removed_input(txn, &before)?
+        && let Some(input) = results::removed_input(txn, &before)?
     {
         return fail(txn, at, run, &before, format!("{STOPPED}the input {input} was trashed or deleted"));
     }
@@ -179,12 +191,12 @@ pub(crate) fn done(
         }
     }
     if before.pipeline == INSTALL
-        && let Err(reason) = pipelines::apply::complete_install(txn, run, completion.result)?
+        && let Err(reason) = pipelines::complete_install(txn, run, completion.result)?
     {
         return fail(txn, at, run, &before, reason);
     }
     for output in completion.outputs {
-        results::keys::keep_apart(txn, at, &before, &output.material)?;
+        result_keys::keep_apart(txn, at, &before, &output.material)?;
     }
     if let Err(reason) = publish_outputs(txn, at, completion.outputs)? {
         return fail(txn, at, run, &before, reason);
@@ -217,7 +229,7 @@ fn publish_outputs(
 ) -> Result<Result<(), String>, ApplyError> {
     let mut placed = BTreeMap::new();
     for output in outputs {
-        let spec = materials::write_record::require_material(txn, &output.material)?.spec;
+        let spec = materials::lookup::require_material(txn, &output.material)?.spec;
         let Some(key) = &spec.terms.key else { continue };
         if let Some((other, _)) =
             placed.insert((spec.terms.space.clone(), key.clone()), (&output.name, (&output.material, spec.clone())))
@@ -227,7 +239,7 @@ fn publish_outputs(
         }
     }
     for (_, (id, spec)) in placed.into_values() {
-        spaces::admit_and_publish::publish(txn, at, id, &spec, None)?;
+        publishing::publish(txn, at, id, &spec, None)?;
     }
     Ok(Ok(()))
 }

@@ -1,14 +1,18 @@
 //! Counts the ended runs of a batch, and ends the batch with the last one.
 
-use super::records::{BatchRecord, Batches, RunsByDedupKey};
 use crate::{
-    apply_error::{ApplyError, reject},
-    cluster::id_allocation::meta,
-    notifications::{self, NotificationSubject},
-    old_data::since,
-    runs::{self, records::RunRecord},
-    schedules,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    compute::{batches::backlog, schedules},
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        records::{
+            batches::{BatchRecord, Batches, RunsByDedupKey},
+            notifications::NotificationSubject,
+            runs::{self, RunRecord},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    laboratory::notifications,
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     BatchId, Code, RunId, Timestamp,
@@ -26,7 +30,7 @@ pub(crate) fn run_ended(
 ) -> Result<(), ApplyError> {
     let Some(batch) = &record.options.batch else { return Ok(()) };
     if let Some(key) = &record.options.dedup_key {
-        let is_given_up = record.state == RunState::Error && record.attempts >= runs::records::ATTEMPTS_MAX;
+        let is_given_up = record.state == RunState::Error && record.attempts >= runs::ATTEMPTS_MAX;
         if record.state != RunState::Canceled && !is_given_up {
             txn.put::<RunsByDedupKey>(key, run)?;
         } else if txn.get_record::<RunsByDedupKey>(key)?.as_ref() == Some(run) {
@@ -44,7 +48,7 @@ pub(crate) fn run_ended(
     store(txn, at, batch, batch_record)
 }
 
-pub(super) fn count_end(tally: &mut Tally, state: RunState) {
+pub(crate) fn count_end(tally: &mut Tally, state: RunState) {
     match state {
         RunState::Done => tally.done += 1,
         RunState::Canceled => tally.canceled += 1,
@@ -53,7 +57,7 @@ pub(super) fn count_end(tally: &mut Tally, state: RunState) {
 }
 
 /// Writes a batch. After its last run, finishes it, queues notifications and lets its schedule continue.
-pub(super) fn store(
+pub(crate) fn store(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     batch: &BatchId,
@@ -67,7 +71,7 @@ pub(super) fn store(
         }
     }
     txn.put::<Batches>(batch, &record)?;
-    super::backlog::update_index(txn, batch, Some(&record))?;
+    backlog::update_index(txn, batch, Some(&record))?;
     if ends {
         if record.runs.failed > 0 || !record.notify_failures_only {
             notifications::enqueue(txn, at, &record.notify, &NotificationSubject::Batch(batch.clone()))?;
@@ -79,7 +83,7 @@ pub(super) fn store(
     Ok(())
 }
 
-pub(super) fn require_batch(txn: &StateTransaction<'_>, batch: &BatchId) -> Result<BatchRecord, ApplyError> {
+pub(crate) fn require_batch(txn: &StateTransaction<'_>, batch: &BatchId) -> Result<BatchRecord, ApplyError> {
     match txn.get_record::<Batches>(batch)? {
         Some(record) => Ok(record),
         None => reject(Code::NotFound, format!("there is no batch {batch}")),

@@ -1,18 +1,21 @@
 //! Ends a run and updates its shards, its parent run and its batch.
 
-use super::{
-    records::{RunRecord, RunSplit, Runs},
-    write_record::{require_run, store_run},
-};
+use super::batch_progress;
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    batches,
-    materials::write_record::discard,
-    notifications,
-    notifications::NotificationSubject,
-    old_data::since,
-    outcome::Outcome,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    changes::writing::{material::discard, run::store_run},
+    compute::runs::lookup::require_run,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        records::{
+            notifications::NotificationSubject,
+            runs::{RunRecord, RunSplit, Runs},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    laboratory::notifications,
 };
 use microtome_proto::{
     Code, RunId, Timestamp,
@@ -63,7 +66,7 @@ pub(super) fn finish(
 ) -> ApplyResult {
     store_run(txn, run, Some(before), after)?;
     propagate_end(txn, at, after)?;
-    batches::progress::run_ended(txn, at, run, after)?;
+    batch_progress::run_ended(txn, at, run, after)?;
     notifications::enqueue(txn, at, &after.options.notify, &NotificationSubject::Run(run.clone()))?;
     Ok(Outcome::Done)
 }

@@ -1,15 +1,19 @@
 //! Pauses and resumes runs. A run can be paused while it waits or while its program runs, in which case the node keeps
 //! its progress.
 
-use super::{
-    ending,
-    records::{RunRecord, RunsOnNode},
-    write_record::{require_run, store_run},
-};
+use super::ending;
 use crate::{
-    apply_error::{ApplyResult, reject},
-    outcome::Outcome,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    changes::writing::run::store_run,
+    compute::runs::lookup::require_run,
+    data::{
+        commands::{
+            apply_error::{ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::key_encoding,
+        records::runs::{RunRecord, RunsOnNode},
+        state::{reader::TableReader as _, transaction::StateTransaction},
+    },
 };
 use microtome_proto::{Code, RunId, run::RunState};
 

@@ -1,28 +1,29 @@
 //! Installs and removes pipelines. An ordinary run inspects the package and returns its contents as the result.
 
-use super::{
-    admission,
-    records::{InstallOptions, PipelineRecord, Pipelines, RemovedVersions, title_in},
-};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::{meta, next_counter},
-    idempotency::{RequestRecord, Requests, key_reused, previous_request},
-    materials::{
-        self,
-        records::{MaterialRecord, Materials},
-        write_record::store_material,
+    changes::{
+        runs,
+        writing::{material::store_material, run},
     },
-    old_data::since,
-    outcome::Outcome,
-    retention::idle_expiry::unfinished_runs,
-    runs::{
-        self,
-        records::{RunRecord, Runs},
+    compute::{pipelines::admission, runs::files_in_use::unfinished_runs},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials},
+            pipelines::{InstallOptions, PipelineRecord, Pipelines, RemovedVersions, title_in},
+            requests::{RequestRecord, Requests},
+            runs::{RunRecord, Runs},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    storage::{
+        cluster::id_allocation::{meta, next_counter},
+        idempotency::{key_reused, previous_request},
+        materials,
     },
 };
 use microtome_proto::{
@@ -59,7 +60,7 @@ pub(crate) fn install(
     }
     let pipeline = PipelineId::from_counter(next_counter(txn, |meta| &mut meta.pipeline_last)?);
     let run = RunRecord::new(INSTALL, &before.spec.name, std::slice::from_ref(package), &empty_object(), at);
-    let run = runs::write_record::submit(txn, &run)?;
+    let run = run::submit(txn, &run)?;
     for (id, before) in [(package, before)].into_iter().chain(new_layer) {
         let after = MaterialRecord { package_of: Some(pipeline.clone()), ..before.clone() };
         store_material(txn, at, id, Some(&before), after)?;
@@ -82,7 +83,7 @@ pub(crate) fn install(
 
 /// Returns a material that may become a package or a layer.
 fn require_unused(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
-    let record = materials::write_record::require_material(txn, id)?;
+    let record = materials::lookup::require_material(txn, id)?;
     if record.is_partial() || record.is_set_aside() {
         return reject(Code::NotFound, format!("there is no material {id}"));
     }

@@ -1,20 +1,19 @@
 //! Keeps a result from replacing that of another input, when a pattern gives both one key.
 
 use crate::{
-    apply_error::ApplyError,
-    arrivals::repeats::second_key,
-    cluster::id_allocation::meta,
-    materials::{
-        records::{MaterialRecord, Materials},
-        write_record::{require_material, store_material},
+    changes::writing::material::store_material,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials},
+            runs::{RunRecord, Runs},
+            space_files::FilesByKey,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    old_data::since,
-    runs::records::{RunRecord, Runs},
-    spaces::records::FilesByKey,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
+    laboratory::arrivals::repeats::second_key,
+    storage::{cluster::id_allocation::meta, materials::lookup::require_material},
 };
 use microtome_proto::{MaterialId, Timestamp, limits::FILE_KEY_LEN_MAX};
 use serde_json::json;

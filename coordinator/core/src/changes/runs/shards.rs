@@ -1,14 +1,17 @@
 //! Splits a run across the nodes that hold its slide. Each shard is a separate run, and the parent merges their
 //! outputs. Shard outputs are intermediate and are deleted when the parent ends.
 
-use super::{
-    records::{RunOptions, RunRecord, RunSplit},
-    write_record::{require_run, store_run, submit},
-};
 use crate::{
-    apply_error::{ApplyResult, reject},
-    outcome::Outcome,
-    state::transaction::StateTransaction,
+    changes::writing::run::{store_run, submit},
+    compute::runs::lookup::require_run,
+    data::{
+        commands::{
+            apply_error::{ApplyResult, reject},
+            outcome::Outcome,
+        },
+        records::runs::{RunOptions, RunRecord, RunSplit},
+        state::transaction::StateTransaction,
+    },
 };
 use microtome_proto::{
     Code, RunId, Timestamp,

@@ -1,15 +1,18 @@
 //! Registers, updates and forgets replications.
 
-use super::{
-    commands::SiteCommand,
-    records::{Sites, all_sites, scope_key},
-};
+use super::copied_work;
 use crate::{
-    apply_error::{ApplyResult, reject},
-    outcome::Outcome,
-    second_sites::conflicts::Conflicts,
-    standby::records::{end_role, role},
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    data::{
+        commands::{
+            apply_error::{ApplyResult, reject},
+            outcome::Outcome,
+            second_sites::SiteCommand,
+        },
+        records::second_sites::{Conflicts, Sites, scope_key},
+        state::{reader::TableReader as _, transaction::StateTransaction},
+    },
+    safekeeping::second_sites::lookup::all_sites,
+    storage::cluster::role::{end_role, role},
 };
 use microtome_proto::{
     Code, Timestamp,
@@ -52,7 +55,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Sit
         }
         SiteCommand::CopyWork { copier, work } => {
             for item in &work.items {
-                super::copied_work::store(txn, at, copier, item)?;
+                copied_work::store(txn, at, copier, item)?;
             }
         }
         SiteCommand::DismissConflict { id } => txn.remove::<Conflicts>(id),

@@ -1,67 +1,59 @@
 //! Stores the notes, annotations and runs that `replicate` brings for a space or team.
 
-use super::{
-    conflicts::{count_conflicts, list_conflict},
-    records::Ties,
-};
 use crate::{
-    access::{Action, Subject},
-    accounts::{cases::require_case, owners::owner_of, records::UsersByName},
-    annotations,
-    annotations::{
-        commands::{AnnotationEdit, AnnotationEdits},
-        records::{AnnotationRecord, Annotations},
+    answers::{
+        alerts::{check::COUNT_MAX, evidence::conflicts::count_conflicts},
+        worklist::name_if_allowed,
     },
-    apply_error::{ApplyError, reject},
-    cluster::statistics::COUNT_MAX,
-    materials::{
-        records::MaterialRecord,
-        write_record::{require_complete, require_material, store_material},
+    changes::{
+        annotations, worklist,
+        writing::{material::store_material, run::submit},
     },
-    results::dependents::runs_on,
-    runs::{
-        records::{NO_ATTEMPT, RunRecord},
-        write_record::submit,
+    compute::finished_files::require_complete,
+    data::{
+        commands::{
+            annotations::{AnnotationEdit, AnnotationEdits},
+            apply_error::{ApplyError, reject},
+            second_sites::Copier,
+            worklist::WorklistCommand,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            accounts::UsersByName,
+            annotations::{AnnotationRecord, Annotations},
+            materials::MaterialRecord,
+            runs::{NO_ATTEMPT, RunRecord},
+            second_sites::Ties,
+            worklist::{NoteContent, NoteRecord, Notes, Topic},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    laboratory::{
+        annotations::pages,
+        cases::apply::require_case,
+        listing::runs_on::runs_on,
+        notes::{delete_note, store_note},
     },
-    worklist::{
-        apply::{delete_note, store_note},
-        commands::WorklistCommand,
-        records::{NoteContent, NoteRecord, Notes, Topic},
-        views::name_if_allowed,
+    people::{
+        access::{question::Action, subject::Subject},
+        owners::owner_of,
     },
+    safekeeping::second_sites::conflicts::list_conflict,
+    storage::materials::lookup::require_material,
 };
 use microtome_proto::{
     Code, Timestamp, UserId,
     copies::{CopiedItem, CopiedRun, PortableNote, Tie, note_fingerprint},
-    material::{Origin, Owner},
+    material::Origin,
     note::NOTES_MAX,
     run::{Output, RunState},
 };
-use serde::{Deserialize, Serialize};
 
 /// Beyond this, a case or file forgets its oldest tie.
 const TIES_MAX: usize = 8;
-
-/// Who brings the work.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Copier {
-    /// A user id or a token's subject.
-    pub id: String,
-    pub name: String,
-    pub owner: Option<Owner>,
-    /// Only an administrator writes in other people's names.
-    pub is_administrator: bool,
-}
-
-impl Copier {
-    fn signed(&self, author: &str) -> String {
-        if self.is_administrator { author.to_owned() } else { format!("{author} (copied by {})", self.name) }
-    }
-}
 
 pub(super) fn store(
     txn: &mut StateTransaction<'_>,
@@ -86,13 +78,13 @@ pub(super) fn store(
         CopiedItem::Annotation { on, change, author, created_by, at: drawn_at } => {
             let feature = change.feature.as_ref().map(|feature| serde_json::json!(feature).to_string());
             let edits = vec![AnnotationEdit { id: change.id.clone(), replaces: change.replaces, feature }];
-            let is_new = annotations::views::current(txn, on, &change.id)?.is_none();
-            annotations::apply::edit(
+            let is_new = pages::current(txn, on, &change.id)?.is_none();
+            annotations::edit(
                 txn,
                 at.min(*drawn_at),
                 &AnnotationEdits { material: on.clone(), author: copier.signed(author), edits },
             )?;
-            if is_new && let Some(stored) = annotations::views::current(txn, on, &change.id)? {
+            if is_new && let Some(stored) = pages::current(txn, on, &change.id)? {
                 let key = (on.clone(), stored.version);
                 txn.put::<Annotations>(&key, &AnnotationRecord { created_by: copier.signed(created_by), ..stored })?;
             }
@@ -174,7 +166,7 @@ fn store_copied_note(
         && let Some((number, stored)) = find_note(txn, topic, &fingerprint)?
         && let Some(user) = stored.content.to
     {
-        crate::worklist::apply::apply(txn, note.at, &WorklistCommand::DismissNotice { user, number })?;
+        worklist::apply(txn, note.at, &WorklistCommand::DismissNotice { user, number })?;
     }
     Ok(())
 }

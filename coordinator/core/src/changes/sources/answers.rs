@@ -1,17 +1,18 @@
 //! Carries out what a person says about a finding.
 
-use super::{
-    deleted::{deleted_files, list_again},
-    files::FileWriter,
-    findings::Subject,
-    joining::Served,
-    merging::Pair,
-    records::{Question, ScanNotes, SourceFiles, SourceQuestions},
-};
+use super::{deleted::list_again, files::FileWriter, merging::Pair};
 use crate::{
-    apply_error::{ApplyError, reject},
-    materials::write_record::{discard, store_material},
-    state::reader::{StateError, StateReader},
+    changes::writing::material::{discard, store_material},
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::StateError,
+        records::{
+            materials::source_file::Question,
+            sources::{ScanNotes, SourceFiles, SourceQuestions},
+        },
+        state::reader::StateReader,
+    },
+    laboratory::sources::{detaching::deleted_files, findings::Subject, work::Served},
 };
 use microtome_proto::{
     Code, MaterialId,

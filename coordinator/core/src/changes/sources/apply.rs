@@ -1,26 +1,25 @@
-//! Attaches and detaches sources, and keeps count of their scans.
+//! Attaches sources, and keeps count of their scans.
 
-use super::{
-    commands::SourceCommand,
-    deleted::{deleted_files, list_again},
-    files::FileWriter,
-    findings::prune_questions,
-    joining::follow_detached,
-    records::{ScanNotes, Scans, SourceFiles, SourceQuestions, SourceRecord, SourceSettings, Sources},
-};
+use super::{deleted::list_again, files::FileWriter, joining::follow_detached};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::meta,
-    old_data::since,
-    outcome::Outcome,
-    spaces::{self, commands::SpaceCommand, records::Spaces},
-    standby::records::is_standby,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    changes::spaces,
+    data::{
+        commands::{
+            apply_error::{ApplyResult, reject},
+            outcome::Outcome,
+            sources::SourceCommand,
+            spaces::SpaceCommand,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            sources::{Scans, SourceRecord, SourceSettings, Sources},
+            spaces::Spaces,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
+    laboratory::sources::{detaching::deleted_files, findings::prune_questions},
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
+    storage::cluster::{id_allocation::meta, role::is_standby},
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
@@ -58,7 +57,7 @@ pub(crate) fn apply(
             if txn.get_record::<Spaces>(space)?.is_none() {
                 let create =
                     SpaceCommand::Configure { space: space.clone(), patch: PatchSpace::default(), replace: true };
-                spaces::apply::apply(txn, at, None, &create)?;
+                spaces::apply(txn, at, None, &create)?;
             }
             scans.begin_anew(at);
         }
@@ -182,28 +181,4 @@ impl Scans {
         self.ended += 1;
         self.last = Some(scan);
     }
-}
-
-/// Removes the source of a space that is being deleted.
-pub(crate) fn remove(txn: &mut StateTransaction<'_>, space: &String) -> Result<(), ApplyError> {
-    if txn.get_record::<Sources>(space)?.is_none() {
-        return Ok(());
-    }
-    for file in deleted_files(txn, space)? {
-        txn.remove::<SourceFiles>(&(space.clone(), file.material));
-    }
-    for key in txn.scan_keys::<ScanNotes>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
-        txn.remove::<ScanNotes>(&key);
-    }
-    for key in txn.scan_keys::<SourceQuestions>(&key_encoding::text(space), None).collect::<Result<Vec<_>, _>>()? {
-        txn.remove::<SourceQuestions>(&key);
-    }
-    if let Some((_, id)) = txn.scan_keys::<SourceFiles>(&key_encoding::text(space), None).next().transpose()? {
-        return reject(
-            Code::Conflict,
-            format!("{id} in a case comes from the source of '{space}': delete it, or keep the space"),
-        );
-    }
-    txn.remove::<Sources>(space);
-    Ok(())
 }

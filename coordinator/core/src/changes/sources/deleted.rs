@@ -1,33 +1,25 @@
 //! Files whose materials were deleted, and which scans therefore leave out.
 
-use super::{records::SourceFiles, work::has_handwork};
 use crate::{
-    apply_error::{ApplyError, reject},
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::meta,
-    deletions::undo::undo_one,
-    materials::records::{MaterialRecord, Materials},
-    old_data::since,
-    results::dependents::runs_on,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    changes::trash::undo::undo_one,
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials},
+            sources::SourceFiles,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
+    laboratory::{listing::runs_on::runs_on, sources::work::has_handwork},
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     MaterialId, Timestamp,
     internal::sources::{KnownFile, shown_path},
     source::SourceFileState,
 };
-
-pub(super) fn deleted_files(view: &dyn StateReader, space: &str) -> Result<Vec<KnownFile>, StateError> {
-    let mut deleted = Vec::new();
-    for entry in view.scan_records::<SourceFiles>(&key_encoding::text(space), None) {
-        deleted.extend(entry?.1);
-    }
-    Ok(deleted)
-}
 
 /// Has these deleted files listed again. A new material would end the undo, so one with work returns from the trash.
 pub(super) fn list_again(

@@ -1,30 +1,35 @@
 //! Records what scans have found out about single files.
 
-use super::{
-    joining::{Served, follow_bytes},
-    records::{ScanNotes, SourceFile, SourceFiles},
-    work::{is_filed, is_untouched, name_in},
-};
+use super::joining::follow_bytes;
 use crate::{
-    apply_error::{ApplyError, reject},
-    arrivals::{
-        handover::move_links,
-        repeats::{remember_id, second_key},
+    changes::{
+        completion::publishing::publish,
+        departures,
+        writing::{
+            material::{discard, store_material},
+            results,
+        },
     },
-    audit::{events::AuditEvent, log::append_automatic},
-    materials::{
-        apply::next_material,
-        lineage::Lineage,
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
-        write_record::{discard, release_key, store_material},
+    compute::schedules,
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials, lineage::Lineage, source_file::SourceFile, spec::MaterialSpec},
+            sources::{ScanNotes, SourceFiles},
+            space_files::FilesByKey,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    results, schedules, shares,
-    spaces::{admit_and_publish::publish, records::FilesByKey},
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    laboratory::{
+        arrivals::{
+            handover::move_links,
+            repeats::{remember_id, second_key},
+        },
+        sources::work::{Served, is_filed, is_untouched, name_in},
     },
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
+    storage::{materials::changes::next_material, spaces::keys::release_key},
 };
 use microtome_proto::{
     Code, MaterialId, Timestamp,
@@ -200,7 +205,7 @@ impl FileWriter<'_, '_> {
         key: &str,
     ) -> Result<(), ApplyError> {
         let Some(old_key) = &before.spec.terms.key else { return Ok(()) };
-        results::apply::keep_in_folder_runs(self.txn, id, before, false)?;
+        results::keep_in_folder_runs(self.txn, id, before, false)?;
         schedules::owed::add(self.txn, id, &before.spec.terms)?;
         release_key(self.txn, id, before)?;
         // A name that a person has given stays.
@@ -222,7 +227,7 @@ impl FileWriter<'_, '_> {
             && let Some(key) = &copy.record.spec.terms.key
         {
             if before.spec.terms.space.as_ref() != Some(self.space) {
-                shares::apply::keep_policies(self.txn, id, before)?;
+                departures::keep_policies(self.txn, id, before)?;
                 after.spec.terms.space = Some(self.space.clone());
             }
             self.change_key(id, before, after, &copy.file.item, key)?;

@@ -1,63 +1,28 @@
 //! Notices that a slide which has gone is still served as another material, in any source, and joins the two or asks.
 
-use super::{
-    audience::{has_further_writers, has_other_readers},
-    merging::Pair,
-    records::{Question, SourceFile, SourceFiles, SourceQuestions, SourceSamples, Sources},
-    work::{has_links, has_notes, has_work, has_work_or_links, is_annotated, want},
-};
+use super::merging::Pair;
 use crate::{
-    apply_error::ApplyError,
-    cluster::id_allocation::meta,
-    materials::records::{MaterialRecord, Materials},
-    old_data::since,
-    spaces::records::CaseOrSpace,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    changes::wanted_hashes::want,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::source_file::{Question, SourceFile},
+            sources::{SourceFiles, SourceQuestions, SourceSamples},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
+    laboratory::sources::work::{Served, has_links, has_work, has_work_or_links, is_annotated},
+    storage::cluster::id_allocation::meta,
 };
-use microtome_proto::{MaterialId, Timestamp, share::ShareTarget, source::SourceFileState};
+use microtome_proto::{MaterialId, Timestamp, share::ShareTarget};
 
 /// Of the files with one sample. A source may have thousands of equal small files.
 const TWINS_MAX: usize = 32;
-
-/// A material with its file in a source.
-#[derive(Debug, Clone)]
-pub(super) struct Served {
-    pub(super) id: MaterialId,
-    pub(super) record: MaterialRecord,
-    pub(super) file: SourceFile,
-    /// Whether its file is missing, has changed, or is in a detached source.
-    pub(super) is_gone: bool,
-}
-
-impl Served {
-    /// Leaves out what is deleted or in the trash.
-    pub(super) fn load(view: &dyn StateReader, id: &MaterialId) -> Result<Option<Self>, StateError> {
-        let Some(record) = view.get_record::<Materials>(id)? else { return Ok(None) };
-        let Some(file) = record.source.as_deref().cloned() else { return Ok(None) };
-        if record.is_deleted() || record.is_trashed() {
-            return Ok(None);
-        }
-        let is_detached = view.get_record::<Sources>(&file.space)?.is_none_or(|source| source.is_detached);
-        let is_gone = is_detached || file.state != SourceFileState::Present;
-        Ok(Some(Self { id: id.clone(), record, file, is_gone }))
-    }
-
-    pub(super) fn place(&self) -> Option<CaseOrSpace> {
-        CaseOrSpace::of(&self.record.spec.terms)
-    }
-
-    fn gets_other_readers_in(&self, view: &dyn StateReader, place: Option<&CaseOrSpace>) -> Result<bool, StateError> {
-        let own = self.place();
-        if has_notes(view, &self.id) && has_further_writers(view, own.as_ref(), place)? {
-            return Ok(true);
-        }
-        has_other_readers(view, own.as_ref(), place)
-    }
-}
 
 /// What is known about two files with the same sample.
 #[derive(PartialEq, Eq)]

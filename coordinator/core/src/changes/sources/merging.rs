@@ -1,34 +1,38 @@
 //! Makes one material of two that are the same slide. The id of the other leads to it, and no work is lost.
 
-use super::{
-    files::FileWriter,
-    joining::Served,
-    records::{SourceFiles, SourceQuestions, Sources},
-    work::{has_given_name, has_work_or_links, is_filed, is_held},
-};
+use super::files::FileWriter;
 use crate::{
-    annotations::{
-        records::{AnnotationTotals, Annotations, AnnotationsById},
-        rescale::Scale,
-    },
-    apply_error::ApplyError,
-    arrivals::{apply::Mover, handover::hand_over_work, repeats::remember_id},
-    attributes::entries::{check_size, shown_name},
-    audit::{events::AuditEvent, log::append_automatic},
-    materials::{
+    changes::{
+        departures::{Mover, keep_policies},
         moving::move_to_case,
-        records::MaterialRecord,
-        write_record::{discard, release_key, require_material, store_material},
+        writing::{
+            material::{discard, store_material},
+            results,
+        },
     },
-    results::{self, dependents::runs_on},
-    runs::records::Runs,
-    shares::apply::keep_policies,
-    spaces::records::CaseOrSpace,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            annotations::{AnnotationTotals, Annotations, AnnotationsById},
+            materials::{MaterialRecord, lineage::Scale},
+            runs::Runs,
+            sources::{SourceFiles, SourceQuestions, Sources},
+            spaces::CaseOrSpace,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
+    laboratory::{
+        arrivals::{handover::hand_over_work, repeats::remember_id},
+        attributes::entries::{check_size, shown_name},
+        listing::runs_on::runs_on,
+        sources::work::{Served, has_given_name, has_work_or_links, is_filed, is_held},
+    },
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
+    storage::{materials::lookup::require_material, spaces::keys::release_key},
 };
 use microtome_proto::{
     MaterialId, Timestamp,
@@ -148,7 +152,7 @@ impl Pair {
             keep_policies(txn, &leaving.id, &leaving.record)?;
         }
         hand_over_work(txn, &leaving.id, &staying.id, Scale::SAME)?;
-        results::apply::pass_runs_on(txn, &leaving.id, &leaving.record, &staying.id, self.has_same_bytes())?;
+        results::pass_runs_on(txn, &leaving.id, &leaving.record, &staying.id, self.has_same_bytes())?;
         // Other bytes stay as an earlier version, if the cluster has them.
         let goes = !is_held(&leaving.record) && (self.has_same_bytes() || leaving.record.is_only_in_source());
         if goes {
@@ -168,7 +172,7 @@ impl Pair {
         if let Some(CaseOrSpace::Case(case)) = &place {
             move_to_case(txn, at, &staying.id, Some(case), Mover::Person(at))?;
         }
-        results::apply::gather(txn, at, &staying.id)?;
+        results::gather(txn, at, &staying.id)?;
         let question = txn.get_record::<SourceQuestions>(&(copy.file.space.clone(), copy.id.clone()))?;
         for Served { id, file, .. } in [original, copy] {
             txn.remove::<SourceQuestions>(&(file.space.clone(), id.clone()));

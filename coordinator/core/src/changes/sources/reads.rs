@@ -1,20 +1,18 @@
 //! Records what reading a file has shown: its sample, its hash, its verdict, or a failure.
 
-use super::{
-    files::FileWriter,
-    joining::follow_bytes,
-    records::{SourceFile, Sources},
-    work::is_untouched,
-};
+use super::{files::FileWriter, joining::follow_bytes};
 use crate::{
-    apply_error::ApplyError,
-    materials::{
-        pending_inspections::record_contents,
-        records::{MaterialRecord, Materials},
-        write_record::store_material,
+    changes::{inspections::record_contents, writing::material::store_material},
+    data::{
+        commands::apply_error::ApplyError,
+        records::{
+            materials::{MaterialRecord, Materials, source_file::SourceFile},
+            sources::Sources,
+            space_files::FilesByKey,
+        },
+        state::reader::TableReader as _,
     },
-    spaces::records::FilesByKey,
-    state::reader::TableReader as _,
+    laboratory::sources::work::is_untouched,
 };
 use microtome_proto::{
     MaterialId,

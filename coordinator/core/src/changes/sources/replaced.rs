@@ -1,17 +1,15 @@
 //! What becomes of a slide whose path has got other bytes.
 
-use super::{
-    files::FileWriter,
-    joining::Served,
-    merging,
-    records::{Question, SourceQuestions},
-    work::{has_handwork, has_links, has_work_or_links},
-};
+use super::{files::FileWriter, merging};
 use crate::{
-    apply_error::ApplyError,
-    cluster::id_allocation::meta,
-    old_data::since,
-    state::reader::{StateError, TableReader as _},
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::StateError,
+        records::{materials::source_file::Question, sources::SourceQuestions},
+        state::{reader::TableReader as _, since},
+    },
+    laboratory::sources::work::{Served, has_handwork, has_links, has_work_or_links},
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{MaterialId, internal::sources::NewFile, share::ShareTarget};
 

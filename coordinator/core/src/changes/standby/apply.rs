@@ -1,31 +1,44 @@
 //! Steps down, takes another cluster's records, and takes over.
 
 use super::{
-    commands::{Differences, StandbyCommand},
-    kinds::{Import, analyses, kind_of},
+    kinds::{analyses, kind_of},
     merge::Merging,
-    pages::{Position, counters_of},
+    pages::counters_of,
     receive::{common_record, refusal},
-    records::{CommonRecords, RoleRecord, SiteRole, Stage, end_role, role},
-    refills, set_aside,
+    refills,
 };
 use crate::{
-    accounts::records::{Teams, Users},
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::meta, records::Meta},
-    deletions::{self, records::KeptCases},
-    materials::{
-        records::{Materials, PendingConcatenations},
-        write_record::discard,
+    changes::{
+        set_aside::{self, Import},
+        trash,
+        writing::material::discard,
     },
-    outcome::Outcome,
-    replicas::records::IncomingReplicas,
-    schedules::records::Schedules,
-    second_sites::records::Sites,
-    spaces::records::Spaces,
-    state::{
-        reader::{StateError, StateReader, Table as _, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            standby::{Differences, StandbyCommand},
+        },
+        encoding::stored_records::{StateError, Table as _},
+        records::{
+            accounts::{Teams, Users},
+            cluster::Meta,
+            deletions::KeptCases,
+            materials::{Materials, PendingConcatenations, replicas::IncomingReplicas},
+            mirror_pages::Position,
+            schedules::Schedules,
+            second_sites::Sites,
+            spaces::Spaces,
+            standby::{CommonRecords, RoleRecord, SiteRole, Stage},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
+    },
+    storage::cluster::{
+        id_allocation::meta,
+        role::{end_role, role},
     },
 };
 use microtome_proto::{
@@ -78,7 +91,7 @@ fn stand_by(
     if *contents == OwnContents::Replaced {
         // The ids of their teams are about to mean others.
         for case in txn.scan_keys::<KeptCases>(&[], None).collect::<Result<Vec<_>, _>>()? {
-            deletions::cases::take(txn, &case)?;
+            trash::cases::take(txn, &case)?;
         }
     }
     end_uploads(txn, at)?;

@@ -1,21 +1,18 @@
 //! Looks at what each command has changed. A standby refuses changes to what it mirrors, and after a take-over it remembers
 //! what they replace. No list of commands has to be kept up to date for that.
 
-use super::{
-    kinds::kind_of,
-    merge::differs_beyond_use,
-    records::{CommonRecords, role},
-};
+use super::{kinds::kind_of, merge::differs_beyond_use};
 use crate::{
-    apply_error::{ApplyError, reject},
-    cluster::records::awaits_review,
-    command::Command,
-    materials::records::Materials,
-    s3::records::MultipartUploads,
-    state::{
-        reader::{StateError, Table as _, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, reject},
+            command::Command,
+        },
+        encoding::stored_records::{StateError, Table as _},
+        records::{materials::Materials, s3::MultipartUploads, standby::CommonRecords},
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
+    storage::cluster::{lookup::awaits_review, role::role},
 };
 use microtome_proto::Code;
 

@@ -2,20 +2,19 @@
 //!
 //! What only one site has changed is taken. Otherwise this site's value stands, and the other is listed as a conflict.
 
-use super::{
-    kinds::{Import, Mirrored, decode_key, exported, parse},
-    records::CommonRecords,
-};
+use super::kinds::{self, Mirrored, decode_key, exported, parse};
 use crate::{
-    accounts::records::{Cases, Users},
-    apply_error::ApplyError,
-    materials::records::Materials,
-    second_sites::conflicts::list_conflict,
-    state::{
-        reader::{StateError, StateReader, TableReader as _, stored_key},
-        transaction::StateTransaction,
+    changes::set_aside::Import,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::{StateError, stored_key},
+        records::{accounts::Users, cases::Cases, materials::Materials, standby::CommonRecords, worklist::Topic},
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    worklist::records::Topic,
+    safekeeping::second_sites::conflicts::list_conflict,
 };
 use microtome_proto::{Timestamp, portable_case::PortableCase, recovery::LINEAGE_ENTRY};
 use serde::{Serialize, de::DeserializeOwned};
@@ -148,7 +147,7 @@ pub(super) fn merge<T: Mirrored>(
             T::import(txn, &merging.import, &key, Some(protected))?;
         }
     } else if let Some(parent) = T::parent(&key, record)
-        && !super::kinds::is_live(txn, &parent)?
+        && !kinds::is_live(txn, &parent)?
     {
         if versions.theirs.is_none() {
             // It was on an upload that never ended.

@@ -5,12 +5,9 @@
 //! it remembers what it changes, so that it can [`merge`] what the first cluster never sent.
 
 pub mod apply;
-pub mod commands;
 pub mod guard;
 pub mod kinds;
 pub mod merge;
 pub mod pages;
 pub mod receive;
-pub mod records;
 pub mod refills;
-pub mod set_aside;

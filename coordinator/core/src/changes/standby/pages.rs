@@ -4,94 +4,37 @@
 //! changed behind the pass, so a file never arrives before the rights and policies that it had at that moment. At the end of a
 //! pass, the reader has the state of one moment.
 
-use super::{
-    kinds::{KINDS, Kind, rank_of},
-    records::{RoleRecord, role},
-};
+use super::kinds::{KINDS, Kind, rank_of};
 use crate::{
-    audit::records::Audit,
-    cluster::records::{Meta, MetaRecord},
-    recovery::review::last_change,
-    state::{
-        journal::{Journal, JournalPosition},
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            audit::Audit,
+            cluster::{Meta, MetaRecord},
+            mirror_pages::{Entry, Pass, Position, RecordKey},
+            standby::PageHeader,
+        },
+        state::{
+            journal::Journal,
+            reader::{StateReader, TableReader as _},
+        },
     },
+    safekeeping::recovery::review::last_change,
+    storage::cluster::role::role,
 };
-use microtome_proto::{ClusterId, Timestamp, internal::ChangeMark};
+use microtome_proto::Timestamp;
 use serde::{Deserialize, Serialize};
 
 /// A page ends at either limit, because writes wait while it is read and applied.
 const PAGE_RECORDS: usize = 500;
+
 const PAGE_BYTES: usize = 1 << 20;
-
-/// A key as it is stored, which travels in hexadecimal.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(try_from = "String", into = "String")]
-pub struct RecordKey(pub(crate) Vec<u8>);
-
-impl TryFrom<String> for RecordKey {
-    type Error = hex::FromHexError;
-
-    fn try_from(text: String) -> Result<Self, Self::Error> {
-        hex::decode(text).map(Self)
-    }
-}
 
 impl From<RecordKey> for String {
     fn from(key: RecordKey) -> Self {
         hex::encode(key.0)
     }
 }
-
-#[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Entry {
-    pub key: RecordKey,
-    /// The portable form as JSON. `None` if there is no such record.
-    pub record: Option<String>,
-}
-
-/// A record may have a password hash in it.
-impl std::fmt::Debug for Entry {
-    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        write!(f, "{}", self.key.0.escape_ascii())
-    }
-}
-
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Position {
-    /// The reader has all changes up to here, or during a pass those behind it.
-    journal: JournalPosition,
-    pub(super) pass: Option<Pass>,
-    /// The newest change that the reader has heard of.
-    pub(super) mark: Option<ChangeMark>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Pass {
-    /// What the reader has of the keys ahead. `None` in a full comparison.
-    since: Option<JournalPosition>,
-    /// A tag alone stands before the keys of its kind.
-    pub(super) after: RecordKey,
-}
-
-impl Position {
-    pub const fn is_complete(&self) -> bool {
-        self.pass.is_none()
-    }
-
-    /// Returns the start of a full comparison.
-    pub(super) fn restarted(&self) -> Self {
-        Self { mark: self.mark, ..Self::default() }
-    }
-
-    /// Returns the position in a full comparison that has only come as far as `key`.
-    pub(super) fn cut_at(&self, key: &RecordKey) -> Self {
-        Self { pass: Some(Pass { since: None, after: key.clone() }), ..self.clone() }
-    }
-}
-
-/// The counters from which mirrored records get their ids, in the order of [`counters_of`].
-pub type Counters = [u64; 10];
 
 /// Returns each with the gap that a take-over leaves, for what the first site may have issued unseen or skips in a restore.
 pub(super) const fn counters_of(meta: &mut MetaRecord) -> [(&mut u64, u64); 10] {
@@ -110,21 +53,6 @@ pub(super) const fn counters_of(meta: &mut MetaRecord) -> [(&mut u64, u64); 10] 
         (&mut meta.message_last, INTERNAL),
         (&mut meta.announcement_last, INTERNAL),
     ]
-}
-
-/// What a page says about the cluster that it comes from.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct PageHeader {
-    /// The version of the portable forms.
-    pub protocol: u32,
-    pub cluster: Option<ClusterId>,
-    pub at: Timestamp,
-    pub role: Option<RoleRecord>,
-    pub awaits_review: bool,
-    /// Whether it lacks a change that the reader has heard of.
-    pub has_gone_back: bool,
-    pub revoked_before: Option<Timestamp>,
-    pub counters: Counters,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]

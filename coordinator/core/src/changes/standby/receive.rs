@@ -1,16 +1,22 @@
 //! Decides whether a page of another cluster's records is taken, and finds what is new in it.
 
 use super::{
-    commands::{CopyTerms, Differences},
     kinds::{Kind, kind_of},
-    pages::{Entry, PageHeader, RecordKey, RecordPage},
-    records::{CommonRecords, RoleRecord, Stage},
+    pages::RecordPage,
 };
 use crate::{
-    cluster::records::MetaRecord,
-    materials::records::Materials,
-    standby::records::is_standby,
-    state::reader::{StateError, StateReader, Table as _, TableReader as _},
+    data::{
+        commands::standby::{CopyTerms, Differences},
+        encoding::stored_records::{StateError, Table as _},
+        records::{
+            cluster::MetaRecord,
+            materials::Materials,
+            mirror_pages::{Entry, RecordKey},
+            standby::{CommonRecords, PageHeader, RoleRecord, Stage},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::cluster::role::is_standby,
 };
 use microtome_proto::{MaterialId, standby::OwnContents};
 use std::collections::BTreeSet;

@@ -1,23 +1,29 @@
 //! Finds the files whose bytes this cluster lacks, and lets them be sent into the record that it has.
 
 use crate::{
-    alerts::records::ActiveAlerts,
-    apply_error::ApplyError,
-    archive::health::DamagedCopies,
-    cluster::id_allocation::next_generation,
-    materials::{
-        records::{ArchiveStage, MaterialRecord, Materials},
-        write_record::{require_material, store_material},
+    changes::writing::material::store_material,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table as _},
+        },
+        records::{
+            alerts::ActiveAlerts,
+            archives::DamagedCopies,
+            materials::{
+                ArchiveStage, MaterialRecord, Materials,
+                replicas::{NotFullyReplicated, ReplicaRecord, ReplicasByNode},
+            },
+            space_files::MaterialsByHash,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    nodes::{apply::require_member, status::NodeStatuses},
-    replicas::records::{NotFullyReplicated, ReplicaRecord, ReplicasByNode},
-    spaces::records::MaterialsByHash,
-    state::{
-        key_encoding,
-        reader::{StateError, Table as _, TableReader as _},
-        transaction::StateTransaction,
+    storage::{
+        cluster::id_allocation::next_generation,
+        materials::lookup::require_material,
+        nodes::{apply::require_member, snapshot::ClusterSnapshot, status::NodeStatuses},
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     MaterialId, NodeId, Timestamp,

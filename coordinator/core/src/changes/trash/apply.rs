@@ -1,106 +1,34 @@
-//! Applies the commands for the trash.
+//! Deletes files: into the trash, or for good.
 
-use super::{
-    cases,
-    commands::{DeletionCommand, Way},
-    giving_way::give_way,
-    records::{KeptCases, KeptInPlace},
-    removing::{Deleter, is_in_deleted_case, remove},
-    swapping::take_keys_back,
-    undo,
-};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    audit::{
-        events::AuditEvent,
-        log::{append, automatic},
+    changes::{
+        old_data::two_trashes,
+        removal::{Deleter, remove},
+        writing::material::{discard, store_material_alone},
     },
-    cluster::{
-        id_allocation::meta,
-        records::{Meta, MetaRecord},
+    compute::finished_files::require_complete,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            deletions::Way,
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            actor::Actor,
+            deletions::KeptInPlace,
+            materials::Materials,
+            spaces::{CaseOrSpace, Spaces},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    command::Actor,
-    erasure,
-    materials::{
-        records::Materials,
-        write_record::{discard, require_complete, store_material_alone},
-    },
-    old_data::{since, two_trashes},
-    outcome::Outcome,
-    spaces::{
-        self,
-        records::{CaseOrSpace, Spaces},
-    },
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
+    safekeeping::audit::{events::AuditEvent, log::append},
 };
 use microtome_proto::{
     Code, DeletionId, MaterialId, Timestamp,
     deletion::{DeletionKind, DeletionStep},
     limits::NAME_LEN_MAX,
 };
-
-pub(crate) fn apply(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    by: Option<&Actor>,
-    command: &DeletionCommand,
-) -> ApplyResult {
-    let actor = by.cloned().unwrap_or_else(automatic);
-    match command {
-        DeletionCommand::SetPeriod { keep_s } => {
-            let meta = MetaRecord { keep_deleted_s: *keep_s, ..meta(txn)? };
-            txn.put::<Meta>(&(), &meta)?;
-        }
-        DeletionCommand::DeleteFile { material, way } => {
-            return Ok(Outcome::Deleted { deletion: delete(txn, Deleter::new(at, by, way), material)? });
-        }
-        DeletionCommand::DeleteCase { case, way } => {
-            return Ok(Outcome::Deleted { deletion: cases::delete(txn, Deleter::new(at, by, way), case)? });
-        }
-        DeletionCommand::FollowCase { material } => {
-            if let Some(file) = txn.get_record::<Materials>(material)?
-                && is_in_deleted_case(txn, &file)?
-            {
-                delete(txn, Deleter::new(at, by, &Way::Recent), material)?;
-            }
-        }
-        DeletionCommand::Undo { case, materials } => {
-            return Ok(Outcome::Step(undo::undo(txn, at, &actor, case.as_ref(), materials)?));
-        }
-        DeletionCommand::TakeKeysBack { materials } => {
-            return Ok(Outcome::Step(take_keys_back(txn, at, &actor, materials)?));
-        }
-        DeletionCommand::Purge { case, materials } => {
-            let mut materials = materials.clone();
-            if let Some(case) = case
-                && txn.get_record::<KeptCases>(case)?.is_some()
-            {
-                // Its files that were deleted before it go too. When its time ends, theirs has ended already.
-                if by.is_some() {
-                    materials.extend(cases::kept_files(txn, case)?);
-                }
-                cases::take(txn, case)?;
-                append(txn, at, actor.clone(), AuditEvent::new("delete_case", case).with("for good"))?;
-            }
-            return Ok(Outcome::Step(purge(txn, at, &actor, &materials, "for good")?));
-        }
-        DeletionCommand::Erase { cases, materials } => erasure::apply::erase(txn, at, &actor, cases, materials)?,
-        DeletionCommand::GiveWay { materials } => give_way(txn, at, materials)?,
-        DeletionCommand::DropStandIns { replicas } => super::stand_ins::drop_replicas(txn, at, replicas)?,
-        DeletionCommand::EndCutUpload { material, generation } => {
-            crate::replicas::cut_uploads::end(txn, at, material, *generation)?;
-        }
-        DeletionCommand::EndConcatenation { material } => crate::concatenation::apply::end(txn, at, material)?,
-        DeletionCommand::LeaveSpace { space, records } => {
-            spaces::apply::require_removable(txn, at, space)?;
-            leave_space(txn, at, space, *records)?;
-        }
-    }
-    Ok(Outcome::Done)
-}
 
 /// Deletes a file at somebody's request. Returns the deletion that can undo this.
 pub(crate) fn delete(
@@ -146,7 +74,7 @@ pub(crate) fn trash(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &M
     delete(txn, deleter, id).map(|_| Outcome::Done)
 }
 
-pub(super) fn purge(
+pub(crate) fn purge(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     by: &Actor,

@@ -1,33 +1,35 @@
 //! Keeps a deleted case with its notes, and brings it back. Its files follow it one by one.
 
-use super::{
-    apply::purge,
-    commands::Way,
-    records::{DeletionRecord, Deletions, KeptCase, KeptCases, KeptCasesByEnd, KeptInPlace, remove_if_empty},
-    removing::{Deleter, join, period_of_cluster_s},
-};
+use super::apply::purge;
+use crate::laboratory::cases::apply::require_case;
 use crate::{
-    accounts::{
-        case_numbers::cases_with_number,
-        cases::{self, require_case},
-        portable::write_case,
-        records::{CaseRecord, Teams},
+    changes::{
+        old_data::two_trashes,
+        removal::{Deleter, join},
+        removed_owners::cases,
+        set_aside::show_files_again,
     },
-    apply_error::ApplyError,
-    audit::log::automatic,
-    intake::{announcements, records::Announcements},
-    old_data::{since, two_trashes},
-    recovery::described_cases::CasesToDescribe,
-    spaces::records::CaseOrSpace,
-    standby::set_aside::show_files_again,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{apply_error::ApplyError, deletions::Way},
+        encoding::stored_records::StateError,
+        records::{
+            accounts::Teams,
+            cases::CaseRecord,
+            deletions::{DeletionRecord, Deletions, KeptCase, KeptCases, KeptCasesByEnd},
+            intake::Announcements,
+            recovery::CasesToDescribe,
+            worklist::{Notes, Notices, Topic},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    worklist::records::{Notes, Notices, Topic},
+    laboratory::{
+        cases::{numbers::cases_with_number, portable::write_case},
+        intake::announcements,
+    },
+    safekeeping::audit::log::automatic,
+    storage::trash::{giving_way::period_of_cluster_s, index::remove_if_empty, kept_cases::kept_files},
 };
-use microtome_proto::{CaseId, DeletionId, MaterialId, TeamId, deletion::DeletionKind, portable_case::distinct_name};
-use std::collections::BTreeSet;
+use microtome_proto::{CaseId, DeletionId, deletion::DeletionKind, portable_case::distinct_name};
 
 /// Returns the deletion that can undo this.
 pub(crate) fn delete(
@@ -44,22 +46,6 @@ pub(crate) fn delete(
     }
     cases::delete(txn, deleter.at, id)?;
     Ok(deletion)
-}
-
-pub(crate) fn kept_files(view: &dyn StateReader, id: &CaseId) -> Result<Vec<MaterialId>, StateError> {
-    view.scan_keys::<KeptInPlace>(&CaseOrSpace::Case(id.clone()).encode(), None).map(|key| Ok(key?.1)).collect()
-}
-
-/// Returns the deletions that have a case of this team, each with the case's number.
-pub(crate) fn kept_of_team(view: &dyn StateReader, team: &TeamId) -> Result<BTreeSet<String>, StateError> {
-    let mut found = BTreeSet::new();
-    for entry in view.scan_records::<KeptCases>(&[], None) {
-        let (_, kept) = entry?;
-        if kept.case.team == *team {
-            found.insert(format!("{} ({})", kept.deletion, kept.case.name));
-        }
-    }
-    Ok(found)
 }
 
 fn keep(txn: &mut StateTransaction<'_>, deleter: Deleter<'_>, id: &CaseId) -> Result<Option<DeletionId>, ApplyError> {

@@ -1,18 +1,19 @@
 //! Gives a file the key back that another has taken. The other is then the overwritten one.
 
-use super::removing::period_s;
 use crate::{
-    apply_error::ApplyError,
-    arrivals::repeats::second_key,
-    audit::{events::AuditEvent, log::append},
-    command::Actor,
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
-        write_record::{release_key, require_material, store_material},
+    changes::{completion::publishing::retire_overwritten, removal::period_s, writing::material::store_material},
+    data::{
+        commands::apply_error::ApplyError,
+        records::{
+            actor::Actor,
+            materials::{MaterialRecord, Materials, state::FileState},
+            space_files::FilesByKey,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    spaces::{admit_and_publish::retire_overwritten, records::FilesByKey},
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::arrivals::repeats::second_key,
+    safekeeping::audit::{events::AuditEvent, log::append},
+    storage::{materials::lookup::require_material, spaces::keys::release_key},
 };
 use microtome_proto::{
     MaterialId, Timestamp,
@@ -22,7 +23,7 @@ use microtome_proto::{
 use std::collections::BTreeSet;
 
 /// Of several files that had one key, the first gets it. `done` counts those that have got theirs.
-pub(super) fn take_keys_back(
+pub(crate) fn take_keys_back(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     by: &Actor,

@@ -1,30 +1,31 @@
 //! Brings deleted files back: never over a newer file, or to more readers.
 
-use super::{
-    cases,
-    records::{KeptCases, Removal},
-};
+use super::cases;
 use crate::{
-    accounts::cases::check_case_exists,
-    apply_error::{ApplyError, ApplyResult, reject},
-    arrivals::settle::keep_listed,
-    audit::{
+    changes::{
+        old_data::{hidden, two_trashes},
+        set_aside::return_to_place,
+        writing::{material::store_material_alone, old_data::show_work_again, results},
+    },
+    compute::{finished_files::require_complete, results::dependents::Dependents},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        records::{
+            actor::Actor,
+            deletions::KeptCases,
+            materials::{MaterialRecord, Materials, removal::Removal, state::FileState},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    laboratory::{arrivals::index::keep_listed, cases::apply::check_case_exists, sources},
+    safekeeping::audit::{
         events::AuditEvent,
         log::{append, append_automatic},
     },
-    command::Actor,
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
-        write_record::{require_complete, store_material_alone},
-    },
-    old_data::{hidden, since, two_trashes},
-    outcome::Outcome,
-    results::{self, dependents::Dependents},
-    sources,
-    spaces::{quotas::check_quota, records::space_or_default},
-    standby::set_aside::{return_to_place, show_work_again},
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    storage::spaces::{lookup::space_or_default, quotas::check_quota},
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, Timestamp,
@@ -34,7 +35,7 @@ use microtome_proto::{
 use std::collections::BTreeSet;
 
 /// One file that cannot return does not hold up the others.
-pub(super) fn undo(
+pub(crate) fn undo(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     by: &Actor,
@@ -110,7 +111,7 @@ fn check(txn: &StateTransaction<'_>, id: &MaterialId, file: &MaterialRecord) -> 
             return reject(Code::Conflict, detail);
         }
     }
-    results::apply::check_restore(txn, id, file)?;
+    results::check_restore(txn, id, file)?;
     sources::index::check_return(txn, id, file)?;
     check_quota(txn, terms, file.spec.owner.as_ref(), file.size)
 }
@@ -135,7 +136,7 @@ fn bring_back(
     returned.insert(id.clone());
     let Dependents { runs, mut files, .. } = Dependents::with_kept(txn, id, file)?;
     for (_, run) in runs {
-        let other_input_until = results::apply::kept_input_until(txn, &run)?;
+        let other_input_until = results::kept_input_until(txn, &run)?;
         for output in &run.outputs {
             let Some(result) = files.remove(&output.material) else { continue };
             if !result.removal().is_some_and(|removal| returns_with(removal, file)) {

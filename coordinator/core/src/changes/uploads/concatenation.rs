@@ -1,21 +1,30 @@
 //! Creates concatenated materials, and claims, releases and deletes their parts.
 
 use crate::{
-    accounts::cases,
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_generation,
-    idempotency::{RequestRecord, key_reused, previous_request},
-    materials::{
-        apply::{check_name, check_population, next_material},
-        commands::NewConcatenation,
-        records::{ConcatRole, MaterialRecord, Materials},
-        write_record::{discard, require_material, store_material},
+    changes::writing::material::{discard, store_material},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            materials::NewConcatenation,
+            outcome::Outcome,
+        },
+        records::{
+            materials::{ConcatRole, MaterialRecord, Materials, replicas::ReplicaRecord},
+            requests::RequestRecord,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    nodes,
-    outcome::Outcome,
-    replicas::records::ReplicaRecord,
-    spaces,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::cases,
+    storage::{
+        cluster::id_allocation::next_generation,
+        idempotency::{key_reused, previous_request},
+        materials::{
+            changes::{check_name, check_population, next_material},
+            lookup::require_material,
+        },
+        nodes,
+        spaces::admission,
+    },
 };
 use microtome_proto::{
     Code, Generation, MaterialId, Timestamp,
@@ -34,7 +43,7 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
             && record.matches(&params.spec, params.expected_blake3.as_deref());
         return if is_same { Ok(existing_outcome(id, &record)) } else { key_reused() };
     }
-    cases::check_case_exists(txn, params.spec.terms.case.as_ref())?;
+    cases::apply::check_case_exists(txn, params.spec.terms.case.as_ref())?;
     check_name(&params.spec.name)?;
     check_population(params.spec.population)?;
     let distinct: BTreeSet<_> = params.parts.iter().collect();
@@ -68,7 +77,7 @@ pub(crate) fn concatenate(txn: &mut StateTransaction<'_>, at: Timestamp, params:
             format!("the parts total {size} bytes: the maximum size of a material is {MATERIAL_SIZE_MAX}"),
         );
     }
-    spaces::admit_and_publish::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
+    admission::check_admission(txn, &params.spec.terms, params.spec.owner.as_ref(), size)?;
     nodes::apply::require_member(txn, node)?;
     let (sequence, id) = next_material(txn, params.id.as_ref())?;
     for (part, before) in params.parts.iter().zip(parts) {

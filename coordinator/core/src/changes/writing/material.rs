@@ -1,47 +1,29 @@
-//! Writes a material record together with its indexes and totals.
+//! Writes a material record, and lets each subject that it concerns follow.
 
-use super::{
-    pending_inspections,
-    records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations},
-    tombstones,
-};
-use crate::apply_error::ApplyResult;
-use crate::materials::change::{Change, ChangedMaterial};
+use super::{material_indexes::write_with_indexes, old_data, results};
 use crate::{
-    accounts::{cases, records::MaterialsByCase},
-    annotations,
-    apply_error::{ApplyError, reject},
-    archive, arrivals, attributes,
-    cluster::id_allocation::meta,
-    deletions,
-    holds::{self, records::ClaimedFiles},
-    idempotency::{RequestRecord, Requests},
-    intake, listing,
-    nodes::records::{NodeTotals, TotalsRecord},
-    old_data::{since, two_trashes},
-    recovery::descriptions,
-    replicas::records::{
-        DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
+    data::{
+        commands::apply_error::{ApplyError, ApplyResult, reject},
+        encoding::stored_records::StateError,
+        records::{
+            materials::{ConcatRole, MaterialRecord, Materials},
+            worklist::Topic,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    results,
-    retention::{place_periods, records::MaterialsByExpiry},
-    runs::records::Runs,
-    second_copies, sources,
-    spaces::{
-        self,
-        records::{FilesByKey, MaterialsByHash, MaterialsBySpace},
+    laboratory::{annotations, cases, intake, listing::first_use_of_space, notes},
+    safekeeping::{archive, holds, recovery::descriptions, retention::place_periods},
+    storage::{
+        materials::{
+            change::{Change, ChangedMaterial},
+            tombstones,
+        },
+        second_copies,
     },
-    state::{
-        index_updates::{IndexEntries, reindex},
-        reader::{StateError, Table, TableReader as _},
-        transaction::StateTransaction,
-    },
-    worklist::{self, records::Topic},
 };
 use microtome_proto::{
-    CaseId, Code, MaterialId, NodeId, Timestamp,
+    CaseId, Code, MaterialId, Timestamp,
     material::{Content, ReplicaState},
-    protocol::ONE_TRASH,
     site::REPLICATED_FROM,
 };
 use std::collections::BTreeSet;
@@ -73,7 +55,7 @@ pub(crate) fn store_material(
         }
         Some(before) if since::has_grants(txn)? => {
             store_material_alone(txn, at, id, Some(before), after.clone())?;
-            results::apply::follow(txn, at, id, before, &after)
+            results::follow(txn, at, id, before, &after)
         }
         _ => store_material_alone(txn, at, id, before, after),
     }
@@ -96,7 +78,7 @@ pub(crate) fn store_material_alone(
     mut after: MaterialRecord,
 ) -> Result<(), ApplyError> {
     after.follow_bytes();
-    second_copies::apply::follow_replicas(&mut after);
+    second_copies::changes::follow_replicas(&mut after);
     let is_lost = !after.is_complete() && after.uploaded_to().is_none() && after.pending_parts().is_none();
     if is_lost && !after.is_deleted_for_good() {
         after.end(at);
@@ -116,7 +98,7 @@ pub(crate) fn store_material_alone(
         }
     }
     if let Some(before) = before {
-        two_trashes::follow_change(txn, id, before, &mut after)?;
+        old_data::follow_change(txn, id, before, &mut after)?;
         if before.spec.population != after.spec.population {
             after.population_at_source = None;
         }
@@ -147,19 +129,19 @@ pub(crate) fn store_material_alone(
     if let Some(space) = after.as_ref().and_then(live_in)
         && before.and_then(live_in) != Some(space)
     {
-        spaces::first_use::record(txn, space)?;
+        first_use_of_space::record(txn, space)?;
     }
-    intake::apply::update_pending(txn, id, before, after.as_ref())?;
+    intake::index::update_pending(txn, id, before, after.as_ref())?;
     // A file that returns from the trash is no news for its case.
     if before.is_none_or(|before| !before.was_removed()) {
         announce_arrival(txn, before, after.as_ref())?;
     }
     if after.as_ref().is_none_or(MaterialRecord::is_deleted_for_good) {
         annotations::cleanup::schedule(txn, id)?;
-        worklist::apply::forget(txn, &Topic::Material(id.clone()))?;
+        notes::forget(txn, &Topic::Material(id.clone()))?;
     }
     if let Some(case) = before.and_then(|record| record.spec.terms.case.as_ref()) {
-        cases::remove_case_if_empty(txn, case)?;
+        cases::apply::remove_case_if_empty(txn, case)?;
     }
     delete_parts(txn, at, id, ended.unwrap_or_default())
 }
@@ -178,49 +160,12 @@ fn announce_arrival(
     after: Option<&MaterialRecord>,
 ) -> Result<(), StateError> {
     if let Some(case) = after.and_then(arrived_in).filter(|case| before.and_then(arrived_in) != Some(case)) {
-        cases::mark_unread(txn, case)?;
+        cases::apply::mark_unread(txn, case)?;
     }
     if let Some(case) = after.and_then(slide_in).filter(|case| before.and_then(slide_in) != Some(case)) {
-        cases::reopen(txn, case)?;
+        cases::apply::reopen(txn, case)?;
     }
     Ok(())
-}
-
-/// Writes or removes a record with its indexes and totals. It checks no rule, and changes no other record.
-pub(crate) fn write_with_indexes(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    before: Option<&MaterialRecord>,
-    after: Option<&MaterialRecord>,
-) -> Result<(), StateError> {
-    match after {
-        Some(record) => txn.put::<Materials>(id, record)?,
-        None => txn.remove::<Materials>(id),
-    }
-    if after.is_none_or(MaterialRecord::is_deleted_for_good) {
-        attributes::undo::forget(txn, id)?;
-    }
-    match (before.and_then(|record| record.request.as_ref()), after.and_then(|record| record.request.as_ref())) {
-        (None, Some(request)) => txn.put::<Requests>(request, &RequestRecord::Material(id.clone()))?,
-        (Some(request), None) => txn.remove::<Requests>(request),
-        _ => {}
-    }
-    if let Some(before) = before
-        && after.is_none_or(MaterialRecord::is_deleted)
-    {
-        release_key(txn, id, before)?;
-    }
-    let protocol = txn.meta()?.protocol();
-    reindex(txn, &material_index(id, before, protocol)?, material_index(id, after, protocol)?);
-    if before.into_iter().chain(after).any(|record| record.in_place_since.is_some()) {
-        place_periods::index(txn, id, after)?;
-    }
-    listing::scope_index::index_material(txn, id, before, after)?;
-    update_totals(txn, before, after)?;
-    deletions::records::update_totals(txn, before, after)?;
-    sources::index::update(txn, id, before, after)?;
-    pending_inspections::update_pending(txn, id, before, after)?;
-    spaces::quotas::update_totals(txn, before, after)
 }
 
 /// Returns the space of a material that is not deleted.
@@ -234,7 +179,7 @@ fn arrived_in(record: &MaterialRecord) -> Option<&CaseId> {
 }
 
 /// Returns the case of a slide. At a second site, the first site decides the case's state.
-pub(super) fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
+pub(crate) fn slide_in(record: &MaterialRecord) -> Option<&CaseId> {
     arrived_in(record).filter(|_| {
         matches!(record.content, Some(Content::Slide { .. } | Content::Unreadable { .. }))
             && !record.spec.terms.metadata.contains_key(REPLICATED_FROM)
@@ -251,112 +196,6 @@ fn update_idle_timer(at: Timestamp, before: Option<&MaterialRecord>, after: &mut
         idle_s if before.and_then(counts) != idle_s => after.used_at = after.used_at.max(Some(at)),
         Some(_) => {}
     }
-}
-
-pub(crate) fn material_index(
-    id: &MaterialId,
-    record: Option<&MaterialRecord>,
-    protocol: u32,
-) -> Result<IndexEntries, StateError> {
-    let mut index = IndexEntries::default();
-    let Some(record) = record else { return Ok(index) };
-    arrivals::records::add_to_index(&mut index, id, record)?;
-    deletions::records::add_to_index(&mut index, id, record)?;
-    deletions::giving_way::add_to_index(&mut index, id, record, protocol)?;
-    for claim in &record.spec.lineage.claims {
-        index.add::<ClaimedFiles>(&(claim.place.clone(), id.clone()), &())?;
-    }
-    intake::records::add_to_index(&mut index, id, record)?;
-    second_copies::records::add_to_index(&mut index, id, record)?;
-    sources::index::add_to_index(&mut index, id, record)?;
-    if !record.is_partial() {
-        index.add::<MaterialsByAge>(&record.sequence, id)?;
-        if let Some(space) = &record.spec.terms.space
-            && !record.was_removed()
-        {
-            index.add::<MaterialsBySpace>(&(space.clone(), record.sequence), id)?;
-        }
-    }
-    // A log of version 0.6.0 can begin with entries from before this index, and must replay to the same state.
-    if protocol >= since::HASH_INDEX
-        && let Some(key) = hash_index_key(id, record)
-    {
-        index.add::<MaterialsByHash>(&key, &())?;
-    }
-    if protocol >= ONE_TRASH {
-        arrivals::records::add_removed_copy_to_index(&mut index, id, record)?;
-    }
-    if let Some(case) = record.spec.terms.case.as_ref().filter(|_| !record.is_deleted()) {
-        index.add::<MaterialsByCase>(&(case.clone(), record.sequence), id)?;
-    }
-    if record.pending_parts().is_some() {
-        index.add::<PendingConcatenations>(id, &())?;
-    }
-    if !record.is_fully_replicated() {
-        index.add::<NotFullyReplicated>(id, &())?;
-    }
-    let expiry = if protocol >= ONE_TRASH { record.expiry() } else { two_trashes::expiry(record) };
-    if let Some(at) = expiry {
-        index.add::<MaterialsByExpiry>(&(at, id.clone()), &())?;
-    }
-    for replica in &record.replicas {
-        let key = (replica.node.clone(), id.clone());
-        index.add::<ReplicasByNode>(&key, &())?;
-        let arriving = |copying| IncomingReplicaRecord {
-            generation: replica.generation,
-            size: record.size,
-            copying,
-            is_second_copy: copying && record.awaits_second_copy,
-        };
-        match replica.state {
-            ReplicaState::Receiving => index.add::<IncomingReplicas>(&key, &arriving(false))?,
-            ReplicaState::Copying => index.add::<IncomingReplicas>(&key, &arriving(true))?,
-            ReplicaState::Verified => {}
-            ReplicaState::Damaged => index.add::<DamagedReplicas>(&key, &replica.generation)?,
-            ReplicaState::Dropping => index.add::<ReplicasToDelete>(&key, &replica.generation)?,
-        }
-    }
-    Ok(index)
-}
-
-fn update_totals(
-    txn: &mut StateTransaction<'_>,
-    before: Option<&MaterialRecord>,
-    after: Option<&MaterialRecord>,
-) -> Result<(), StateError> {
-    let contribution = |record: Option<&MaterialRecord>| {
-        let visible = record.filter(|record| !record.is_deleted() && !record.is_partial());
-        visible.map_or((0, 0), |record| (1, record.size))
-    };
-    let (old, new) = (contribution(before), contribution(after));
-    if old != new {
-        let mut meta = meta(txn)?;
-        meta.materials = (meta.materials + new.0).saturating_sub(old.0);
-        meta.bytes = (meta.bytes + new.1).saturating_sub(old.1);
-        txn.put_meta(meta)?;
-    }
-    let holders = |record: Option<&MaterialRecord>| -> BTreeSet<NodeId> {
-        record.into_iter().flat_map(MaterialRecord::verified).map(|replica| replica.node.clone()).collect()
-    };
-    let size = |record: Option<&MaterialRecord>| record.map_or(0, |record| record.size);
-    let (old, new) = (holders(before), holders(after));
-    for node in old.symmetric_difference(&new) {
-        let totals = txn.get_record::<NodeTotals>(node)?.unwrap_or_default();
-        let totals = if new.contains(node) {
-            TotalsRecord { replicas: totals.replicas + 1, bytes: totals.bytes + size(after) }
-        } else {
-            TotalsRecord {
-                replicas: totals.replicas.saturating_sub(1),
-                bytes: totals.bytes.saturating_sub(size(before)),
-            }
-        };
-        if totals == TotalsRecord::default() {
-            txn.remove::<NodeTotals>(node);
-        } else {
-            txn.put::<NodeTotals>(node, &totals)?;
-        }
-    }
-    Ok(())
 }
 
 /// Deletes the parts still claimed by a material that is now complete or deleted.
@@ -387,67 +226,4 @@ pub(crate) fn discard(
     let after = if before.is_deleted_for_good() { before.clone() } else { before.ended(at) };
     store_material(txn, at, material, Some(&before), after)?;
     Ok(true)
-}
-
-/// Loads a material, or rejects the command if it is missing or deleted.
-pub(crate) fn require_material(
-    txn: &StateTransaction<'_>,
-    material: &MaterialId,
-) -> Result<MaterialRecord, ApplyError> {
-    match txn.get_record::<Materials>(material)? {
-        Some(record) if record.is_deleted() => reject(Code::Gone, format!("material {material} was deleted")),
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no material {material}")),
-    }
-}
-
-/// Like [`require_material`], but also one that the trash keeps, whose copies are looked after like any others.
-pub(crate) fn require_stored(txn: &StateTransaction<'_>, material: &MaterialId) -> Result<MaterialRecord, ApplyError> {
-    match txn.get_record::<Materials>(material)? {
-        Some(record) if !record.is_deleted_for_good() => Ok(record),
-        _ => require_material(txn, material),
-    }
-}
-
-/// Loads a complete material that no pipeline, run or concatenation manages.
-pub(crate) fn require_complete(txn: &StateTransaction<'_>, id: &MaterialId) -> Result<MaterialRecord, ApplyError> {
-    let record = require_material(txn, id)?;
-    if record.is_partial() {
-        return reject(Code::NotFound, format!("there is no material {id}"));
-    }
-    if let Some(pipeline) = &record.package_of {
-        return reject(Code::Conflict, format!("{id} is the package of pipeline {pipeline}"));
-    }
-    if let Some(origin) = &record.origin
-        && txn.get_record::<Runs>(&origin.run)?.is_some_and(|run| run.ended_at.is_none())
-    {
-        return reject(Code::Conflict, format!("{id} is an output of {}: wait until that run has ended", origin.run));
-    }
-    if !record.is_complete() {
-        return reject(Code::Conflict, format!("{id} is still being uploaded: wait, or delete the upload"));
-    }
-    Ok(record)
-}
-
-/// Releases the key of a deleted material.
-pub(crate) fn release_key(
-    txn: &mut StateTransaction<'_>,
-    id: &MaterialId,
-    before: &MaterialRecord,
-) -> Result<(), StateError> {
-    let (Some(space), Some(key)) = (&before.spec.terms.space, &before.spec.terms.key) else { return Ok(()) };
-    let location = (space.clone(), key.clone());
-    if txn.get_record::<FilesByKey>(&location)?.as_ref() == Some(id) {
-        txn.remove::<FilesByKey>(&location);
-    }
-    Ok(())
-}
-
-/// Returns the hash index key of a complete material.
-pub(crate) fn hash_index_key(id: &MaterialId, record: &MaterialRecord) -> Option<<MaterialsByHash as Table>::Key> {
-    if record.is_deleted() || record.is_partial() {
-        return None;
-    }
-    let hash = record.blake3.clone()?;
-    Some((record.spec.terms.space.clone().unwrap_or_default(), hash, id.clone()))
 }

@@ -1,30 +1,22 @@
 //! Lets results follow their inputs: to another place, into and out of the trash, and into deletion.
 
-use super::{
-    dependents,
-    dependents::Dependents,
-    sources,
-    sources::{DeletedInputs, Derivation},
-};
+use super::{material::store_material_alone, old_data, run::store_run};
 use crate::{
-    access::Place,
-    apply_error::{ApplyError, reject},
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::meta,
-    listing::scope_index,
-    materials::{
-        records::{MaterialRecord, Materials},
-        write_record::store_material_alone,
+    compute::results::dependents::Dependents,
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials},
+            place::Place,
+            runs::{DeletedInputs, Derivation, RunRecord, Runs},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    old_data::{since, two_trashes},
-    runs::{
-        records::{RunRecord, Runs},
-        write_record::store_run,
-    },
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
+    laboratory::listing::{runs_on, scope_index},
+    people::access::result_sources,
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{Code, MaterialId, RunId, Timestamp, run::Tails};
 
@@ -55,7 +47,7 @@ pub(crate) fn follow(
         let other_input_until = trashed_input_until(txn, &run)?;
         for (result, old) in &results {
             let (new, action) = if !after.is_deleted_for_good() {
-                let Some(change) = two_trashes::follow_input(at, old, before, after, other_input_until) else {
+                let Some(change) = old_data::follow_input(at, old, before, after, other_input_until) else {
                     continue;
                 };
                 change
@@ -76,11 +68,11 @@ pub(crate) fn follow(
         }
     }
     if after.is_deleted_for_good() && meta(txn)?.protocol() >= since::LATE_ERASURE {
-        let mut affected = dependents::runs_on(txn, id)?;
+        let mut affected = runs_on::runs_on(txn, id)?;
         for result in &deleted_results {
-            affected.extend(dependents::runs_on(txn, result)?);
+            affected.extend(runs_on::runs_on(txn, result)?);
         }
-        affected.extend(dependents::runs_on_folder_of(txn, before)?.into_iter().map(|(run, _)| run));
+        affected.extend(runs_on::runs_on_folder_of(txn, before)?.into_iter().map(|(run, _)| run));
         affected.extend(maker_with_deleted_input(txn, id, before)?);
         for run in &affected {
             erase_if_outputs_are_gone(txn, run)?;
@@ -134,7 +126,7 @@ pub(crate) fn keep_in_folder_runs(
     file: &MaterialRecord,
     is_deleted: bool,
 ) -> Result<(), ApplyError> {
-    for (run_id, run) in dependents::runs_on_folder_of(txn, file)? {
+    for (run_id, run) in runs_on::runs_on_folder_of(txn, file)? {
         let is_settled = is_deleted && run.state.is_final();
         if !is_settled && !run.inputs.contains(id) && !run.moved_inputs.contains(id) {
             let moved_inputs = run.moved_inputs.iter().chain([id]).cloned().collect();
@@ -154,7 +146,7 @@ pub(crate) fn pass_runs_on(
     has_same_bytes: bool,
 ) -> Result<(), ApplyError> {
     keep_in_folder_runs(txn, from, record, false)?;
-    let mut runs = dependents::runs_on(txn, from)?;
+    let mut runs = runs_on::runs_on(txn, from)?;
     while let Some(id) = runs.pop() {
         let Some(before) = txn.get_record::<Runs>(&id)? else { continue };
         runs.extend_from_slice(before.shards());
@@ -221,7 +213,7 @@ pub(crate) fn follows_trashed_input(
     id: &MaterialId,
     record: &MaterialRecord,
 ) -> Result<bool, StateError> {
-    let Derivation::ResultOf(run) = sources::derivation(txn, id, record)? else { return Ok(false) };
+    let Derivation::ResultOf(run) = result_sources::derivation(txn, id, record)? else { return Ok(false) };
     let Some(run) = txn.get_record::<Runs>(&run)? else { return Ok(false) };
     Ok(trashed_input_until(txn, &run)?.is_some())
 }
@@ -259,10 +251,10 @@ pub(crate) fn kept_input_until(txn: &StateTransaction<'_>, run: &RunRecord) -> R
 }
 
 fn remember_place(txn: &mut StateTransaction<'_>, id: &MaterialId, record: &MaterialRecord) -> Result<(), StateError> {
-    if dependents::runs_on(txn, id)?.is_empty() {
+    if runs_on::runs_on(txn, id)?.is_empty() {
         return Ok(());
     }
-    let derivation = sources::derivation(txn, id, record)?;
+    let derivation = result_sources::derivation(txn, id, record)?;
     txn.put::<DeletedInputs>(id, &(Place::of(record), derivation))
 }
 

@@ -1,17 +1,22 @@
 //! Writes a run record together with its queues and indexes.
 
-use super::records::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns};
+use super::need;
 use crate::{
-    apply_error::{ApplyError, reject},
-    archive,
-    cluster::id_allocation::next_counter,
-    idempotency::{RequestRecord, Requests},
-    listing,
-    state::{
-        index_updates::{IndexEntries, reindex},
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    compute::runs::{lookup::require_run, provenance},
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::StateError,
+        records::{
+            requests::{RequestRecord, Requests},
+            runs::{RunRecord, Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
+        },
+        state::{
+            index_updates::{IndexEntries, reindex},
+            transaction::StateTransaction,
+        },
     },
+    laboratory::listing,
+    storage::cluster::id_allocation::next_counter,
 };
 use microtome_proto::{Code, Generation, RunId, run::RunState};
 
@@ -28,12 +33,12 @@ pub(crate) fn store_run(
     txn.put::<Runs>(id, after)?;
     let is_assigned = |before: &RunRecord| after.node.is_some() && before.attempt != after.attempt;
     if before.is_some_and(|before| is_assigned(before) || before.split != after.split) {
-        super::provenance::record(txn, id, after)?;
+        provenance::record(txn, id, after)?;
     }
     if before.is_none() {
         listing::scope_index::index_new_run(txn, id, after)?;
         for material in after.inputs.iter().chain(after.options.databases.iter().map(|file| &file.material)) {
-            archive::apply::keep_on_nodes(txn, after.created_at, material)?;
+            need::keep_on_nodes(txn, after.created_at, material)?;
         }
     }
     if before.is_none()
@@ -68,15 +73,8 @@ pub(crate) fn submit(txn: &mut StateTransaction<'_>, record: &RunRecord) -> Resu
     Ok(run)
 }
 
-pub(crate) fn require_run(txn: &StateTransaction<'_>, run: &RunId) -> Result<RunRecord, ApplyError> {
-    match txn.get_record::<Runs>(run)? {
-        Some(record) => Ok(record),
-        None => reject(Code::NotFound, format!("there is no run {run}")),
-    }
-}
-
 /// Loads a run, or rejects the command if `attempt` is not in progress.
-pub(super) fn require_attempt(
+pub(crate) fn require_attempt(
     txn: &StateTransaction<'_>,
     run: &RunId,
     attempt: Generation,

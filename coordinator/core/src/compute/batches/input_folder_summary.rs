@@ -1,6 +1,6 @@
 //! Summarises the files under a key prefix in constant memory, for pipelines that take a folder.
 
-use crate::materials::records::MaterialRecord;
+use crate::data::records::materials::MaterialRecord;
 use microtome_proto::{MaterialId, internal::InputFolder, provenance::RunFolder};
 
 /// The files of an input folder that have been scanned so far.

@@ -1,12 +1,9 @@
 //! The files on which a batch has started runs.
 
-use super::records::RunsByBatch;
-use crate::{
-    runs::records::Runs,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{batches::RunsByBatch, runs::Runs},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{BatchId, MaterialId};
 use std::collections::BTreeSet;

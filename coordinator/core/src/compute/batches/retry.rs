@@ -1,19 +1,13 @@
 //! Repeats the runs of a batch that did not succeed.
 
-use super::{
-    backlog::Backlog,
-    records::{BatchRecord, RunsByBatch},
-};
-use crate::{
-    batches::{
-        backlog::{BacklogPages, NewBacklog},
-        steps::{file_at, has_all_inputs},
+use super::steps::{file_at, has_all_inputs};
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{
+        batches::{Backlog, BacklogPages, BatchRecord, NewBacklog, RunsByBatch},
+        runs::{RunOptions, RunRecord, Runs},
     },
-    runs::records::{RunOptions, RunRecord, Runs},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{BatchId, MaterialId, batch::CreateBatch, run::RunState};
 use std::collections::BTreeSet;

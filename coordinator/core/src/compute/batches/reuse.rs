@@ -1,12 +1,19 @@
 //! Finds the earlier run that has done the same work.
 
 use crate::{
-    batches::records::RunsByDedupKey,
-    materials::records::Materials,
-    old_data::since,
-    results::outdated::{Outdated, despite_same_request},
-    runs::records::{RunOptions, Runs},
-    state::reader::{StateError, StateReader, TableReader as _},
+    compute::results::outdated::{Outdated, despite_same_request},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            batches::RunsByDedupKey,
+            materials::Materials,
+            runs::{RunOptions, Runs},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+        },
+    },
 };
 use microtome_proto::{MaterialId, RunId, run::RunState};
 
@@ -59,14 +66,14 @@ pub fn find_previous_run<V: StateReader + ?Sized>(
 
 /// The earlier runs that a batch takes in the place of new ones.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Reuse {
+pub(crate) enum Reuse {
     Nothing,
     Successes,
     AllThatEnded,
 }
 
 impl Reuse {
-    pub(super) const fn of(force: bool, retry_failed: bool) -> Self {
+    pub(crate) const fn of(force: bool, retry_failed: bool) -> Self {
         if force {
             Self::Nothing
         } else if retry_failed {
@@ -76,7 +83,7 @@ impl Reuse {
         }
     }
 
-    pub(super) fn takes(self, state: RunState) -> bool {
+    pub(crate) fn takes(self, state: RunState) -> bool {
         match self {
             Self::Nothing => false,
             Self::Successes => state == RunState::Done,

@@ -1,28 +1,34 @@
 //! Turns a request and its selected files into a new batch.
 
 use super::{
-    backlog::NewBacklog,
     input_folder_summary::{FolderScan, folder_required},
     reuse::{dedup_key, find_previous_run},
     steps::unfit,
 };
 use crate::{
-    access::{Action, Decision, Resource, Subject, decide},
-    listing::pagination::PresentError,
-    materials::records::Materials,
-    pipelines::{commands::NewBatch, resolve::ResolvedPipeline},
-    runs::records::RunOptions,
-    schedules::{
-        obstacles::{NO_MATERIALS, NOTHING_TO_DO},
-        owed::{HandledArrivals, OwedArrivals},
+    compute::{
+        pipelines::resolve::ResolvedPipeline,
+        selection::{Selected, Selector},
     },
-    selection::{
-        Selected, Selector,
-        rows::{DescriptionReader, SelectedFile},
+    data::{
+        commands::pipelines::NewBatch,
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            batches::NewBacklog,
+            materials::Materials,
+            runs::RunOptions,
+            schedules::{HandledArrivals, OwedArrivals},
+        },
+        state::{
+            pagination::PresentError,
+            reader::{SharedState, StateReader, TableReader as _},
+        },
     },
-    state::{
-        key_encoding,
-        reader::{SharedState, StateError, StateReader, TableReader as _},
+    laboratory::search::rows::{DescriptionReader, SelectedFile},
+    people::access::{
+        decision::decide,
+        question::{Action, Decision, Resource},
+        subject::Subject,
     },
 };
 use microtome_proto::{
@@ -38,6 +44,7 @@ use std::collections::BTreeSet;
 
 /// Files per read of the state.
 const STEP: usize = 1_000;
+
 /// Keeps the log entry small. The next occurrence notes the others.
 const HANDLED_MAX: usize = 5_000;
 
@@ -57,7 +64,7 @@ pub struct BatchSelection {
     /// Set if the pipeline takes a folder.
     folder: Option<FolderScan>,
     pub handled: HandledArrivals,
-    /// See [`crate::schedules::records::ScheduleRecord::leaves_out_missing`].
+    /// See [`crate::data::records::schedules::ScheduleRecord::leaves_out_missing`].
     pub(crate) negation_takes_missing: bool,
 }
 
@@ -329,3 +336,8 @@ impl BatchSelection {
         }
     }
 }
+
+// How the harmless reasons begin. The cluster state of earlier versions has these texts too.
+pub(crate) const NOTHING_TO_DO: &str = "nothing to do";
+
+pub(crate) const NO_MATERIALS: &str = "no materials to process";

@@ -1,72 +1,45 @@
-//! Takes the next items of a batch's backlog. The leader plans a step, and the state machine applies it once.
+//! Plans what becomes of the next items of a batch's backlog.
 
-use super::{
-    apply::add_run,
-    backlog::{Backlog, OpenPages},
-    progress::{require_batch, store},
-    records::{BatchRecord, Batches},
-    reuse::{dedup_key, find_previous_run},
-};
+use super::backlog::OpenPages;
 use crate::{
-    access::{Action, Resource, Subject},
-    apply_error::{ApplyError, ApplyResult},
-    batches::reuse::Reuse,
-    cluster::id_allocation::meta,
-    materials::{
-        records::{MaterialRecord, Materials, MaterialsByAge},
-        write_record::require_material,
+    compute::{pipelines::resolve::without_version, runs::lost_rights::stopped},
+    data::{
+        commands::pipelines::{BatchStep, Fate},
+        encoding::stored_records::StateError,
+        records::{
+            batches::{Backlog, BatchRecord, Batches},
+            materials::{MaterialRecord, Materials, MaterialsByAge},
+            runs::{RunRecord, Runs, WaitingRuns},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    old_data::{since, superseded_regions::is_superseded},
-    outcome::Outcome,
-    runs::{
-        lost_rights::stopped,
-        records::{RunRecord, Runs, WaitingRuns},
+    people::access::{
+        question::{Action, Resource},
+        subject::Subject,
     },
-    search::searched_fields::looks_like_slide,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
+    storage::materials::kind::looks_like_slide,
 };
 use microtome_proto::{
-    BatchId, MaterialId, RunId, Timestamp,
+    BatchId, MaterialId, Timestamp,
     limits::{BATCH_INPUTS_MAX, BATCH_LEN_MAX, RUNS_WAITING_MAX},
     material::Content,
     pipeline::BUILT_IN,
     search::MaterialKind,
 };
-use serde::{Deserialize, Serialize};
 
 /// The unfinished runs of a batch while the queue is half full. The other half is for new work.
 const CROWDED_WINDOW: usize = 16;
 
 // Why a file gets no run. A batch counts what precedes a colon.
 pub(crate) const NO_SLIDE: &str = "not a slide";
+
 pub(crate) const OWN_OUTPUT: &str = "a result of this pipeline";
-const GONE: &str = "deleted since it was selected";
+
+pub(crate) const GONE: &str = "deleted since it was selected";
+
 const UNREADABLE: &str = "no longer readable for the submitter";
+
 pub const NO_REGION: &str = "no region of the class";
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-pub struct BatchStep {
-    pub batch: BatchId,
-    number: u64,
-    /// In the order of the backlog. The last ones may be left to the next step.
-    pub items: Vec<(u32, Fate)>,
-    /// Set if the submitter's rights have ended.
-    stop: Option<String>,
-}
-
-#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Fate {
-    /// One run with the batch's parameters, or one with each of these.
-    Run {
-        inputs: Vec<MaterialId>,
-        parameters: Vec<serde_json::Value>,
-    },
-    Skip(String),
-}
 
 pub struct PlannedStep {
     pub step: BatchStep,
@@ -185,94 +158,7 @@ fn is_picture_of_result(run: &RunRecord, id: &MaterialId) -> bool {
     matches!(output.name.trim_end_matches(".png").rsplit('-').next(), Some("mask" | "overlay"))
 }
 
-pub(crate) fn without_version(pipeline: &str) -> &str {
-    pipeline.rsplit_once('@').map_or(pipeline, |(name, _)| name)
-}
-
-pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, step: &BatchStep) -> ApplyResult {
-    let id = &step.batch;
-    let mut record = require_batch(txn, id)?;
-    let Some(mut backlog) = record.backlog.take_if(|backlog| backlog.steps == step.number) else {
-        return Ok(Outcome::Done);
-    };
-    backlog.steps += 1;
-    if step.stop.is_some() {
-        record.runs.failed += backlog.abandon();
-        backlog.stopped.clone_from(&step.stop);
-    }
-    let mut pages = OpenPages::new(id, &backlog);
-    for (item, fate) in &step.items {
-        backlog.deferred.retain(|(deferred, _)| deferred != item);
-        backlog.next = backlog.next.max(item + 1);
-        let reason = match fate {
-            Fate::Skip(reason) => reason,
-            Fate::Run { inputs, .. } if !has_all_inputs(txn, inputs)? => GONE,
-            Fate::Run { inputs, parameters } => {
-                if let Some(awaited) = add_runs(txn, at, (id, &mut record), &mut backlog, inputs, parameters)? {
-                    backlog.deferred.push((*item, awaited));
-                }
-                continue;
-            }
-        };
-        record.runs.total -= 1;
-        pages.note_skipped(txn, *item, reason)?;
-        *backlog.skipped.entry(reason.split(':').next().unwrap_or_default().to_owned()).or_default() += 1;
-    }
-    pages.store(txn)?;
-    record.backlog = Some(backlog);
-    store(txn, at, id, record)?;
-    Ok(Outcome::Done)
-}
-
-/// Adds nothing while another batch does the same work, and returns that run.
-fn add_runs(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    (id, batch): (&BatchId, &mut BatchRecord),
-    backlog: &mut Backlog,
-    inputs: &[MaterialId],
-    of_regions: &[serde_json::Value],
-) -> Result<Option<RunId>, ApplyError> {
-    let all = if of_regions.is_empty() { std::slice::from_ref(&batch.parameters) } else { of_regions };
-    for parameters in all {
-        if !backlog.force
-            && let Some((run, state)) =
-                find_previous_run(txn, &dedup_key(&batch.pipeline, parameters, &backlog.options, inputs))?
-            && !state.is_final()
-        {
-            return Ok(Some(run));
-        }
-    }
-    let name = require_material(txn, &inputs[0])?.spec.name;
-    batch.runs.total += all.len() as u32 - 1;
-    for parameters in all {
-        let record = RunRecord {
-            owner: batch.owner.clone(),
-            options: backlog.options.clone(),
-            ..RunRecord::new(&batch.pipeline, &name, inputs, parameters, at)
-        };
-        let mut force = backlog.force;
-        if !of_regions.is_empty()
-            && meta(txn)?.protocol() < since::ONE_RESULT
-            && let Some((earlier, _)) =
-                find_previous_run(txn, &dedup_key(&batch.pipeline, parameters, &backlog.options, inputs))?
-        {
-            force |= is_superseded(txn, &earlier, &record)?;
-        }
-        let (run, state) = add_run(txn, id, record, Reuse::of(force, backlog.retry_failed), &mut batch.runs)?;
-        backlog.note_state(&run, state);
-        if state.is_final()
-            && let Some(reused) = txn.get_record::<Runs>(&run)?
-            && reused.ended_at > Some(batch.created_at)
-        {
-            backlog.awaited += 1;
-            batch.last_end_at = batch.last_end_at.max(reused.ended_at);
-        }
-    }
-    Ok(None)
-}
-
-pub(super) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
+pub(crate) fn has_all_inputs(view: &dyn StateReader, inputs: &[MaterialId]) -> Result<bool, StateError> {
     for input in inputs {
         if view.get_record::<Materials>(input)?.is_none_or(|input| input.is_deleted() || input.is_trashed()) {
             return Ok(false);

@@ -1,9 +1,12 @@
 //! Decides which pipelines may be installed, and which layer they can reuse.
 
-use super::records::{Pipelines, title_in};
 use crate::{
-    spaces::records::space_or_default,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::pipelines::{Pipelines, title_in},
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::spaces::lookup::space_or_default,
 };
 use microtome_proto::{
     limits::PIPELINES_MAX,

@@ -1,13 +1,9 @@
 //! Databases: the folders of the space `databases`, which programs read.
 
-use crate::{
-    materials::records::Materials,
-    runs::records::RunOptions,
-    spaces::records::FilesByKey,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{materials::Materials, runs::RunOptions, space_files::FilesByKey},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{internal::DatabaseFile, limits::DATABASE_FILES_MAX, pipeline::DATABASES, provenance::RunFolder};
 

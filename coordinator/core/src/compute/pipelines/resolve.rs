@@ -1,14 +1,19 @@
 //! Resolves pipeline names and the options of their runs.
 
-use super::{
-    admission::check_space_limits,
-    databases, parameter_schema,
-    records::{Pipelines, name_in, title_in},
-};
+use super::{admission::check_space_limits, databases, parameter_schema};
 use crate::{
-    access::{Action, Resource, Subject},
-    runs::records::RunOptions,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            pipelines::{Pipelines, name_in, title_in},
+            runs::RunOptions,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{
+        question::{Action, Resource},
+        subject::Subject,
+    },
 };
 use microtome_proto::{
     MaterialId, PipelineId,
@@ -20,6 +25,7 @@ use std::collections::BTreeSet;
 
 /// Schema keyword that restricts a parameter to the existing databases or to the run's inputs.
 const ENUM_FROM: &str = "enumFrom";
+
 const MEMORY_MB_MIN: u64 = 16;
 
 /// A pipeline that is ready to run.
@@ -247,12 +253,17 @@ fn properties(form: &Value) -> impl Iterator<Item = (&str, &Value)> {
     form["properties"].as_object().into_iter().flatten().map(|(name, property)| (name.as_str(), property))
 }
 
+pub(crate) fn without_version(pipeline: &str) -> &str {
+    pipeline.rsplit_once('@').map_or(pipeline, |(name, _)| name)
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::{
-        spaces::records::FilesByKey,
-        state::reader::{MemoryState, stored_key, stored_record},
+    use crate::data::{
+        encoding::stored_records::{stored_key, stored_record},
+        records::space_files::FilesByKey,
+        state::reader::MemoryState,
     };
 
     const ADMIN: Subject = Subject::administrator();

@@ -1,7 +1,7 @@
 //! Gives a result's values the names that tables, filters and pages know them by.
 
 use super::of_slide::SlideResult;
-use crate::{runs::records::RunRecord, selection::values::natural_order};
+use crate::{data::records::runs::RunRecord, laboratory::attributes::values::natural_order};
 use serde_json::{Value, json};
 
 /// What a result has for the viewer, or in a column of its own.
@@ -34,7 +34,7 @@ pub(crate) fn warnings_of(run: &RunRecord) -> Value {
 
 impl SlideResult {
     /// Returns its values under the titles that they have in a table, behind the name of the analysis.
-    pub(crate) fn into_values(mut self) -> Vec<(String, Value)> {
+    pub(crate) fn into_figures(mut self) -> Vec<(String, Value)> {
         self.run.warn_of(&self.outdated);
         let run = &self.run;
         let own = [

@@ -1,20 +1,24 @@
 //! Chooses a slide's result of each analysis, for each region. Another version or other parameters make another analysis.
 
 use super::{
-    dependents::runs_on,
     outdated::{Judge, Outdated},
-    regions::{RegionName, is_region},
+    regions::RegionName,
 };
 use crate::{
-    access::{Action, Resource, Subject},
-    batches::steps::without_version,
-    materials::records::Materials,
-    pipelines::resolve::resolve_pipeline,
-    runs::records::{RunRecord, Runs},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    compute::{
+        pipelines::resolve::{resolve_pipeline, without_version},
+        runs::large_regions::is_region,
     },
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::Materials,
+            runs::{RunRecord, Runs},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::listing::runs_on::runs_on,
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{MaterialId, RunId, pipeline::BUILT_IN, run::RunState, search::MaterialKind};
 use serde_json::Value;

@@ -1,14 +1,14 @@
-//! Before [`ONE_RESULT`](super::since::ONE_RESULT), tables showed the newest run of a class. So a batch repeated a run that a
+//! Before [`ONE_RESULT`](crate::data::state::since::ONE_RESULT), tables showed the newest run of a class. So a batch repeated a run that a
 //! later one with other outlines had hidden, and the replay of such a log must do the same.
 
-use crate::{
-    listing::records::{InScope, ListScope},
-    results::regions::{RegionName, region_in},
-    runs::records::{RunRecord, Runs},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+use super::regions::{RegionName, region_in};
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{
+        listing::{InScope, ListScope},
+        runs::{RunRecord, Runs},
     },
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::RunId;
 

@@ -8,15 +8,19 @@ use super::{
     regions::{self, ClassDigests, RegionChange},
 };
 use crate::{
-    cluster::records::Meta,
-    materials::records::Materials,
-    old_data::since,
-    pipelines::databases,
-    runs::{
-        pixel_sizes::name_of_size,
-        records::{RunOptions, RunRecord},
+    compute::{pipelines::databases, runs::pixel_sizes::name_of_size},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cluster::Meta,
+            materials::Materials,
+            runs::{RunOptions, RunRecord},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+        },
     },
-    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{calibration::DETECTOR_VERSION, pipeline::BUILT_IN};
 use serde_json::Value;

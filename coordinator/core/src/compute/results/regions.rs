@@ -1,15 +1,16 @@
 //! The regions of runs, and whether the annotations that they were made from still give them.
 
 use crate::{
-    annotations::{
-        records::{AnnotationTotals, Annotations},
-        views,
+    compute::runs::large_regions::is_region,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            annotations::{AnnotationTotals, Annotations},
+            runs::RunRecord,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    runs::records::RunRecord,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    laboratory::annotations::pages,
 };
 use microtome_annotation::{ClassMember, member_of_class};
 use microtome_proto::MaterialId;
@@ -18,10 +19,13 @@ use std::collections::BTreeMap;
 
 /// The member of a region that has the [`Outlines::digest`] of its annotations.
 pub const OUTLINES: &str = "outlines";
+
 /// In characters. The name becomes a part of file names.
 pub const NAME_LEN_MAX: usize = 80;
+
 /// Writes wait while annotations are read. Beyond this, any later change makes the region of a class doubtful.
 const COMPARED_BYTES_MAX: u64 = 16 << 20;
+
 /// A region is made from the annotations at most this long before its run is recorded.
 const SUBMISSION_MS_MAX: u64 = 60_000;
 
@@ -50,10 +54,6 @@ impl RegionName {
     pub(crate) fn identity(&self) -> String {
         if self.id.is_empty() { format!("name {}", self.name.to_lowercase()) } else { format!("id {}", self.id) }
     }
-}
-
-pub(crate) fn is_region(parameter: &Value) -> bool {
-    matches!(parameter["type"].as_str(), Some("Polygon" | "MultiPolygon"))
 }
 
 pub(crate) fn region_in(run: &RunRecord) -> Option<&Value> {
@@ -120,7 +120,7 @@ pub(super) fn change_of(
     let digest = region[OUTLINES].as_str();
     let class = region["class"].as_str();
     if let Some(id) = region["annotation"].as_str() {
-        let Some(record) = views::current(view, slide, id)? else { return Ok(None) };
+        let Some(record) = pages::current(view, slide, id)? else { return Ok(None) };
         let Some(feature) = parsed(record.feature.as_deref()) else { return Ok(Some(RegionChange::Deleted)) };
         let is_edited = match digest {
             Some(digest) => Outlines::of(&feature).digest() != digest,

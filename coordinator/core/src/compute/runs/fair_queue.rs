@@ -1,15 +1,13 @@
 //! Orders the waiting runs of a planning round, so that users and batches share the slots.
 
-use super::{
-    records::{RunRecord, Runs},
-    slots::RunSlots,
-};
+use super::slots::RunSlots;
 use crate::{
-    access::{Action, Resource, Subject},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::runs::{RunRecord, Runs},
+        state::reader::{StateReader, TableReader as _},
     },
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{RunId, Timestamp};
 use std::{

@@ -1,6 +1,5 @@
 //! A traced outline may exceed the limit of a run's other parameters. Lists leave out its coordinates.
 
-use crate::results::regions::is_region;
 use microtome_proto::limits::RUN_PARAMETERS_LEN_MAX;
 use serde_json::{Value, json};
 
@@ -13,4 +12,8 @@ pub fn without_large_regions(mut parameters: Value) -> Value {
         }
     }
     parameters
+}
+
+pub(crate) fn is_region(parameter: &Value) -> bool {
+    matches!(parameter["type"].as_str(), Some("Polygon" | "MultiPolygon"))
 }

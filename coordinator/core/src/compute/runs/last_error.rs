@@ -1,6 +1,6 @@
 //! Finds what a failed program has said last, for lists that have no room for its log.
 
-use super::records::RunRecord;
+use crate::data::records::runs::RunRecord;
 use microtome_proto::{run::EXIT_CODE_REASON, text::one_line};
 
 /// A message may go on after the line that names the error, and R closes with lines of its own.

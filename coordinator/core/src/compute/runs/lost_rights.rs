@@ -1,11 +1,14 @@
 //! Stops runs that their submitters may no longer execute.
 
 use crate::{
-    access::{Action, Refusal, Resource, Subject, decide},
-    command::Command,
-    plan_context::PlanContext,
-    runs::records::{RunRecord, Runs, RunsOnNode, STOPPED},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        commands::command::Command,
+        encoding::stored_records::StateError,
+        records::runs::{RunRecord, Runs, RunsOnNode, STOPPED},
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{Action, Refusal, Resource, Subject, decide},
+    storage::nodes::plan_context::PlanContext,
 };
 use microtome_proto::{RunId, Timestamp, run::Tails};
 

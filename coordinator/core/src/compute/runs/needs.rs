@@ -1,11 +1,15 @@
 //! A run's resource requirements, and whether a node meets them.
 
-use super::records::RunOptions;
 use crate::{
-    nodes::status::{NodeStatus, NodeStatuses},
-    pipelines::records::Pipelines,
-    placement::obstacle::NodeObstacle,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{pipelines::Pipelines, runs::RunOptions},
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::{
+        nodes::status::{NodeStatus, NodeStatuses},
+        placement::obstacle::NodeObstacle,
+    },
 };
 use microtome_proto::{MaterialId, PipelineId, capacity::RunCapacity, pipeline::Kind};
 use std::{collections::BTreeMap, fmt};

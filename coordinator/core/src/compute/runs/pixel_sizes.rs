@@ -1,9 +1,9 @@
 //! The corrected pixel sizes with which a run works.
 
-use super::records::RunRecord;
-use crate::{
-    materials::records::Materials,
-    state::reader::{StateError, StateReader, TableReader as _},
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{materials::Materials, runs::RunRecord},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::calibration::{PixelSizes, corrected_pixel_size};
 

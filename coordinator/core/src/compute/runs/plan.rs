@@ -8,20 +8,18 @@ use super::{
     lost_rights,
     needs::{NeedsCache, RunNeeds},
     readiness::{NotReady, RunNode, eligible_nodes},
+    slots::RunSlots,
 };
 use crate::{
-    command::Command,
-    nodes::status::NodeStatus,
-    pipelines::commands::PipelineCommand,
-    placement::room::Room,
-    plan_context::PlanContext,
-    runs::{
-        records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
-        slots::RunSlots,
+    data::{
+        commands::{command::Command, pipelines::PipelineCommand},
+        encoding::{key_encoding, stored_records::StateError},
+        records::runs::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode, WaitingRuns},
+        state::reader::TableReader as _,
     },
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    storage::{
+        nodes::{plan_context::PlanContext, status::NodeStatus},
+        placement::room::Room,
     },
 };
 use microtome_proto::{

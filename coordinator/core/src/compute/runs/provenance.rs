@@ -1,17 +1,22 @@
 //! Records what a run computes from, so that it is still known after its files and its pipeline are deleted.
 
-use super::records::{RunProvenances, RunRecord};
 use crate::{
-    apply_error::ApplyError,
-    cluster::id_allocation::meta,
-    materials::records::Materials,
-    nodes::records::Nodes,
-    old_data::since,
-    pipelines::records::Pipelines,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::StateError,
+        records::{
+            materials::Materials,
+            nodes::Nodes,
+            pipelines::Pipelines,
+            runs::{RunProvenances, RunRecord},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     MaterialId, RunId,
@@ -20,7 +25,7 @@ use microtome_proto::{
 };
 
 /// Records the provenance of a run that was just assigned or split. Shards have that of their parent.
-pub(super) fn record(txn: &mut StateTransaction<'_>, id: &RunId, run: &RunRecord) -> Result<(), ApplyError> {
+pub(crate) fn record(txn: &mut StateTransaction<'_>, id: &RunId, run: &RunRecord) -> Result<(), ApplyError> {
     if run.shard_of().is_some() || run.pipeline == INSTALL || meta(txn)?.protocol() < since::PROVENANCE {
         return Ok(());
     }

@@ -2,12 +2,18 @@
 
 use super::needs::{RunNeeds, capacity_of, takes_runs};
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    placement::room::{NodeRoom, Room},
-    plan_context::PlanContext,
-    replicas::records::ReplicaRecord,
-    runs::records::{RunRecord, Runs, STOPPED},
-    state::reader::{StateError, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials, replicas::ReplicaRecord},
+            runs::{RunRecord, Runs, STOPPED},
+        },
+        state::reader::TableReader as _,
+    },
+    storage::{
+        nodes::plan_context::PlanContext,
+        placement::room::{NodeRoom, Room},
+    },
 };
 use microtome_proto::{MaterialId, NodeId, RunId, material::ReplicaState};
 
@@ -15,7 +21,7 @@ use microtome_proto::{MaterialId, NodeId, RunId, material::ReplicaState};
 const WORKING_ROOM: u64 = 10 << 30;
 
 /// Why no node takes a run, even if it is idle.
-pub(super) enum NotReady {
+pub(crate) enum NotReady {
     /// The reason why it fails.
     Never(String),
     /// The thing that it waits for.
@@ -24,10 +30,10 @@ pub(super) enum NotReady {
 
 /// A node that may take a run once it has a free slot.
 #[derive(Clone, Copy)]
-pub(super) struct RunNode<'a> {
-    pub(super) id: &'a NodeId,
+pub(crate) struct RunNode<'a> {
+    pub(crate) id: &'a NodeId,
     /// Number of inputs that it lacks.
-    pub(super) inputs_missing: usize,
+    pub(crate) inputs_missing: usize,
     /// Their size.
     pub(super) bytes_missing: u64,
     /// Whether the run waits for this node before it takes one with fewer of its inputs.
@@ -35,7 +41,7 @@ pub(super) struct RunNode<'a> {
 }
 
 /// Returns a non-empty list.
-pub(super) fn eligible_nodes<'a>(
+pub(crate) fn eligible_nodes<'a>(
     ctx: &PlanContext<'_>,
     room: &Room<'a>,
     id: &RunId,

@@ -1,16 +1,13 @@
 //! Counts the free run slots and resources of each node, and the occupied slots of each user and batch.
 
-use super::{
-    needs::{Amounts, NeedsCache, RunNeeds, capacity_of},
-    records::{RunRecord, Runs, RunsOnNode},
-};
+use super::needs::{Amounts, NeedsCache, RunNeeds, capacity_of};
 use crate::{
-    nodes::status::NodeStatus,
-    plan_context::PlanContext,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::runs::{RunRecord, Runs, RunsOnNode},
+        state::reader::TableReader as _,
     },
+    storage::nodes::{plan_context::PlanContext, status::NodeStatus},
 };
 use microtome_proto::{
     BatchId, NodeId, capacity::RunCapacity, internal::quick_lane::QuickLane, material::Owner, run::RunState,
@@ -44,7 +41,7 @@ pub(crate) struct RunSlots<'a> {
 }
 
 impl<'a> RunSlots<'a> {
-    pub(super) fn count(ctx: &PlanContext<'a>, needs: &mut NeedsCache) -> Result<Self, StateError> {
+    pub(crate) fn count(ctx: &PlanContext<'a>, needs: &mut NeedsCache) -> Result<Self, StateError> {
         let mut slots = Self {
             free: BTreeMap::new(),
             by_owner: BTreeMap::new(),

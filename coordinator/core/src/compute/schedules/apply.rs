@@ -1,33 +1,32 @@
-//! Schedules. The leader proposes each occurrence, and the state machine applies it exactly once.
-//!
-//! Triggers are counted, so a file that arrives while a batch is being prepared starts the next one. Schedules that
-//! would trigger each other forever are rejected at creation.
+//! Creates, changes and deletes schedules.
 
 use super::{
-    owed::{self, HandledArrivals},
-    records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
+    owed,
     write_record::{require_schedule, store},
 };
 use crate::{
-    accounts::owners::user_of,
-    apply_error::{ApplyError, ApplyResult, reject},
-    audit::{events::AuditEvent, log::append_automatic},
-    batches::{self, records::Batches},
-    cluster::id_allocation::{meta, next_counter},
-    idempotency::{RequestRecord, Requests, key_reused, previous_request},
-    old_data::since,
-    outcome::Outcome,
-    pipelines::commands::ScheduledAction,
-    spaces::first_use,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::key_encoding,
+        records::{
+            requests::{RequestRecord, Requests},
+            schedules::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    laboratory::listing::first_use_of_space,
+    people::owners::user_of,
+    storage::{
+        cluster::id_allocation::{meta, next_counter},
+        idempotency::{key_reused, previous_request},
+    },
 };
 use microtome_proto::{
-    Code, ScheduleId, Timestamp, UserId,
-    batch::{BatchState, CreateSchedule, Overlap},
-    limits::{BATCH_INPUTS_MAX, SCHEDULES_MAX},
-    material::Owner,
-    protocol::ONE_TRASH,
-    token::Parent,
+    Code, ScheduleId, Timestamp, UserId, batch::CreateSchedule, limits::SCHEDULES_MAX, material::Owner,
+    protocol::ONE_TRASH, token::Parent,
 };
 
 pub(crate) fn create(
@@ -73,7 +72,7 @@ pub(crate) fn create(
     };
     store(txn, &schedule, None, Some(&record))?;
     for space in record.spaces() {
-        first_use::record(txn, space)?;
+        first_use_of_space::record(txn, space)?;
     }
     Ok(Outcome::Schedule { schedule })
 }
@@ -124,106 +123,9 @@ pub(crate) fn delete(txn: &mut StateTransaction<'_>, schedule: &ScheduleId) -> A
     Ok(Outcome::Done)
 }
 
-/// Deletes the schedules that name a space, and those that run after them.
-pub(crate) fn delete_all_of(txn: &mut StateTransaction<'_>, at: Timestamp, space: &String) -> Result<(), ApplyError> {
-    if meta(txn)?.protocol() < since::SPACE_RECORDS {
-        return Ok(());
-    }
-    // A schedule is always newer than the one after which it runs.
-    let mut ending = Vec::new();
-    for entry in txn.scan_records::<Schedules>(&[], None) {
-        let (id, schedule) = entry?;
-        let follows_one = schedule.definition.after.as_ref().is_some_and(|earlier| ending.contains(earlier));
-        if follows_one || schedule.spaces().any(|named| named == space) {
-            ending.push(id);
-        }
-    }
-    for id in ending.iter().rev() {
-        delete(txn, id)?;
-        append_automatic(txn, at, AuditEvent::new("delete_schedule", id).with(format!("with the space {space}")))?;
-    }
-    Ok(())
-}
-
-/// A due occurrence, see [`PipelineCommand::Fire`](crate::pipelines::commands::PipelineCommand::Fire).
+/// A due occurrence, see [`PipelineCommand::Fire`](crate::data::commands::pipelines::PipelineCommand::Fire).
 pub(crate) struct Occurrence {
     pub(crate) due: Option<Timestamp>,
     pub(crate) next_at: Option<Timestamp>,
     pub(crate) triggers: u64,
-}
-
-pub(crate) fn fire(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    schedule: &ScheduleId,
-    &Occurrence { due, next_at, triggers }: &Occurrence,
-    action: &ScheduledAction,
-    handled: &HandledArrivals,
-) -> ApplyResult {
-    let before = require_schedule(txn, schedule)?;
-    if due.is_some() && (before.disabled || before.next_at != due) {
-        return reject(
-            Code::StaleGeneration,
-            format!("this occurrence of {schedule} has already fired or was cancelled"),
-        );
-    }
-    // Fire again for events since the inputs were selected.
-    let next_at = if before.triggers > triggers { Some(at) } else { next_at };
-    let mut after = ScheduleRecord { next_at, queued: false, reason: None, ..before.clone() };
-    owed::remove(txn, schedule, &handled.done)?;
-    after.skipped += owed::remove(txn, schedule, &handled.skipped)?;
-    let last = match &before.last_batch {
-        Some(last) => txn.get_record::<Batches>(last)?.filter(|batch| batch.state == BatchState::Running),
-        None => None,
-    };
-    // Unlike a cron time, an event does not recur, so it is never skipped.
-    let overlap = match before.definition.overlap {
-        Overlap::Skip if before.trigger().is_some() && due.is_some() => Overlap::Queue,
-        overlap => overlap,
-    };
-    let started = match (action, last, overlap) {
-        (ScheduledAction::Nothing { reason }, ..) => {
-            after.reason = Some(reason.clone());
-            None
-        }
-        (ScheduledAction::Batch { .. }, Some(_), Overlap::Skip) if due.is_none() => {
-            return reject(Code::Conflict, format!("the previous batch of {schedule} has not finished"));
-        }
-        (ScheduledAction::Batch { .. }, Some(_), Overlap::Skip) => {
-            after.reason = Some(super::obstacles::STILL_BUSY.to_owned());
-            None
-        }
-        (ScheduledAction::Batch { .. }, Some(_), Overlap::Queue) => {
-            after.queued = true;
-            None
-        }
-        (ScheduledAction::Batch { batch }, last, _) => {
-            if let (Some(_), Some(last)) = (last, &before.last_batch) {
-                batches::apply::cancel(txn, at, last)?;
-            }
-            match batches::apply::start(txn, at, None, batch, Some(schedule.clone())) {
-                Ok(id) => {
-                    // No result of its own will show that such a file is done.
-                    if batch.force || batch.together {
-                        owed::remove(txn, schedule, &batch.inputs)?;
-                        owed::remove_backlog(txn, schedule, batch.backlog.as_ref())?;
-                    }
-                    // Without a backlog, there may be more files than fit in one batch.
-                    after.queued = before.trigger().is_some() && batch.inputs.len() >= BATCH_INPUTS_MAX;
-                    Some(id)
-                }
-                // The occurrence still counts as fired.
-                Err(ApplyError::Rejected(_, reason)) => {
-                    after.reason = Some(reason);
-                    None
-                }
-                Err(error) => return Err(error),
-            }
-        }
-    };
-    // Cancelling the previous batch may have changed the record.
-    let before = require_schedule(txn, schedule)?;
-    after.last_batch = started.clone().or(after.last_batch);
-    store(txn, schedule, Some(&before), Some(&after))?;
-    Ok(started.map_or(Outcome::Done, |batch| Outcome::Batch { batch }))
 }

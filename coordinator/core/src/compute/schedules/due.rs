@@ -1,20 +1,27 @@
 //! Finds due schedules and prepares their batches.
 
-use super::{
-    cron,
-    records::{DueSchedules, ScheduleRecord, Schedules},
-};
+use super::cron;
 use crate::{
-    access::{Action, Resource, Subject, decide},
-    batches::{
-        backlog::BatchesWithBacklog,
-        reuse::{dedup_key, find_previous_run},
-        selection::BatchSelection,
+    compute::{
+        batches::{
+            reuse::{dedup_key, find_previous_run},
+            selection::BatchSelection,
+        },
+        pipelines::resolve::resolve_pipeline,
+        runs::lost_rights::stopped,
     },
-    materials::records::Materials,
-    pipelines::{commands::ScheduledAction, resolve::resolve_pipeline},
-    runs::{lost_rights::stopped, records::RunOptions},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        commands::pipelines::ScheduledAction,
+        encoding::stored_records::StateError,
+        records::{
+            batches::BatchesWithBacklog,
+            materials::Materials,
+            runs::RunOptions,
+            schedules::{DueSchedules, ScheduleRecord, Schedules},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{Action, Resource, Subject, decide},
 };
 use microtome_proto::{
     ScheduleId, Timestamp,

@@ -5,7 +5,5 @@ pub mod cron;
 pub mod due;
 pub mod obstacles;
 pub mod owed;
-pub mod records;
 pub mod triggers;
-pub mod views;
 pub mod write_record;

@@ -1,30 +1,39 @@
 //! Tells a schedule that has stopped from one that has nothing to do.
 
-use super::{due::next, records::ScheduleRecord};
+use super::due::next;
 use crate::{
-    accounts::{owners::user_of, records::Users},
-    background::records::{Failure, Severity},
-    batches::records::{Batches, RunsByBatch},
-    runs::{needs::RunNeeds, records::Runs},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    compute::{
+        batches::selection::{NO_MATERIALS, NOTHING_TO_DO},
+        runs::needs::RunNeeds,
     },
-    view_context::ClusterSnapshot,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::Users,
+            background::{Failure, Severity},
+            batches::{Batches, RunsByBatch},
+            runs::Runs,
+            schedules::ScheduleRecord,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::owners::user_of,
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{Timestamp, batch::BatchState};
 
-// How the harmless reasons begin. The cluster state of earlier versions has these texts too.
-pub(crate) const NOTHING_TO_DO: &str = "nothing to do";
-pub(crate) const NO_MATERIALS: &str = "no materials to process";
-pub(super) const STILL_BUSY: &str = "the last batch had not ended";
+pub(crate) const STILL_BUSY: &str = "the last batch had not ended";
+
 pub const MISSED: &str = "no coordinator led at";
+
 pub const CLOCK_CORRECTED: &str = "its time was computed again, because the clock had been ahead";
 
 /// Begins the failure of a schedule that has not stopped.
-pub(super) const RUNS_FAIL: &str = "none of its latest runs has succeeded";
+pub(crate) const RUNS_FAIL: &str = "none of its latest runs has succeeded";
+
 /// So many failed runs are a problem even for a schedule that has worked before.
 const FAILURES_IN_A_ROW: u32 = 3;
+
 /// There is no index of a schedule's batches.
 const SEARCHED_BATCHES_MAX: usize = 1_000;
 

@@ -1,40 +1,16 @@
 //! Keeps a file due to the schedules of its space when it leaves its key, until each has handled it.
 
-use super::records::Schedules;
-use crate::{
-    batches::backlog::NewBacklog,
-    materials::records::Materials,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        tables::table,
-        transaction::StateTransaction,
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{
+        batches::NewBacklog,
+        materials::Materials,
+        schedules::{OwedArrivals, Schedules},
     },
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{MaterialId, ScheduleId, material::StorageOptions};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
-
-table!(
-    /// The files that a schedule can no longer find in its space.
-    OwedArrivals, 0x85, (ScheduleId, MaterialId) => (),
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::material(&key.1)].concat(),
-    |bytes| {
-        let (schedule, rest) = key_encoding::take_id(bytes)?;
-        Some((schedule, key_encoding::exact(key_encoding::take_material(rest))?))
-    },
-    deleted_with: Schedule,
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
-);
-
-/// What an occurrence has found out about the files that were owed.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct HandledArrivals {
-    /// Analysed or deleted.
-    pub done: Vec<MaterialId>,
-    /// Out of the schedule's reach.
-    pub skipped: Vec<MaterialId>,
-}
 
 pub(crate) fn add(txn: &mut StateTransaction<'_>, id: &MaterialId, left: &StorageOptions) -> Result<(), StateError> {
     if left.space.is_none() {
@@ -49,7 +25,7 @@ pub(crate) fn add(txn: &mut StateTransaction<'_>, id: &MaterialId, left: &Storag
 }
 
 /// Returns how many of the files were owed.
-pub(super) fn remove(
+pub(crate) fn remove(
     txn: &mut StateTransaction<'_>,
     schedule: &ScheduleId,
     files: &[MaterialId],
@@ -65,7 +41,7 @@ pub(super) fn remove(
     Ok(count)
 }
 
-pub(super) fn remove_backlog(
+pub(crate) fn remove_backlog(
     txn: &mut StateTransaction<'_>,
     schedule: &ScheduleId,
     backlog: Option<&NewBacklog>,

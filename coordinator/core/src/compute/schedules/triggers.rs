@@ -1,14 +1,14 @@
 //! Makes schedules due when a file arrives or a batch ends.
 
-use super::{
-    records::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
-    write_record::{require_schedule, store},
-};
-use crate::{
-    apply_error::ApplyError,
-    arrivals::records::Address,
-    materials::records::MaterialRecord,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+use super::write_record::{require_schedule, store};
+use crate::data::{
+    commands::apply_error::ApplyError,
+    encoding::key_encoding,
+    records::{
+        materials::{MaterialRecord, arrival::Address},
+        schedules::{ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
+    },
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{ScheduleId, Timestamp};
 

@@ -1,13 +1,13 @@
 //! Reads and writes a schedule record together with its indexes.
 
-use super::records::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules};
-use crate::{
-    apply_error::{ApplyError, reject},
+use crate::data::{
+    commands::apply_error::{ApplyError, reject},
+    records::schedules::{DueSchedules, ScheduleRecord, Schedules, Trigger, TriggeredSchedules},
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, ScheduleId};
 
-pub(super) fn require_schedule(
+pub(crate) fn require_schedule(
     txn: &StateTransaction<'_>,
     schedule: &ScheduleId,
 ) -> Result<ScheduleRecord, ApplyError> {

@@ -1,7 +1,7 @@
 //! The columns of a selection: those that every file has, the attributes, and the results that it asks about.
 
-use super::{result_columns::ResultColumn, rows::SelectedFile};
-use crate::attributes::entries::shown_name;
+use super::result_columns::ResultColumn;
+use crate::laboratory::{attributes::entries::shown_name, search::rows::SelectedFile};
 use indexmap::IndexMap;
 use microtome_proto::{
     attributes::comparable, case_number::fold, columns::ColumnDescription, intake::Verdict, search::MaterialKind,

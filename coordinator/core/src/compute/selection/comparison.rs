@@ -1,9 +1,7 @@
 //! Compares one cell with what a condition asks for.
 
-use super::{
-    columns::Field,
-    values::{begins_with_date, is_local_date, natural_order, number},
-};
+use super::columns::Field;
+use crate::laboratory::attributes::values::{begins_with_date, is_local_date, natural_order, number};
 use microtome_proto::{
     attributes::comparable,
     case_number::number_key,

@@ -3,10 +3,10 @@
 use super::{
     columns::{ATTRIBUTE_PREFIX, Column, FIELD_PREFIX, Field, KnownColumns},
     comparison::{Comparison, Test},
-    rows::SelectedFile,
     slips::{impossible_value, require_dates},
     words::Words,
 };
+use crate::laboratory::search::rows::SelectedFile;
 use microtome_proto::{attributes::ATTACHED_MARK, columns::ValueType, search::MaterialKind};
 use std::{collections::BTreeSet, ops::Bound};
 

@@ -5,6 +5,8 @@
 
 pub mod columns;
 mod comparison;
+mod corrections;
+pub mod describing;
 pub mod filter;
 mod overview;
 pub mod page;
@@ -12,27 +14,33 @@ pub mod page_cells;
 mod parser;
 mod places;
 mod rescans;
-mod result_cache;
 mod result_columns;
-pub mod rows;
 mod slips;
 mod tokens;
-pub(crate) mod values;
+pub mod undo_plan;
 mod words;
 
-use self::{
-    columns::KnownColumns,
-    filter::Filter,
-    result_columns::ResultColumn,
-    rows::{SelectedFile, Standing},
-};
 use crate::{
-    attributes::records::ColumnPlace,
-    listing::pagination::{PresentError, bad_query},
-    search::{material_group::IndexedMaterial, visible::VisibleIndex},
-    state::reader::SharedState,
+    data::{
+        records::attributes::ColumnPlace,
+        state::{
+            pagination::{PresentError, bad_query},
+            reader::SharedState,
+        },
+    },
+    laboratory::{
+        attributes::values,
+        search::{
+            material_group::IndexedMaterial,
+            rows::{SelectedFile, Standing},
+            visible::VisibleIndex,
+        },
+    },
 };
+use columns::KnownColumns;
+use filter::Filter;
 use microtome_proto::{limits::RESULT_COLUMNS_MAX, path_prefix, search::MaterialKind, selection::Selection};
+use result_columns::ResultColumn;
 use std::{collections::BTreeSet, sync::Arc};
 use unicode_normalization::UnicodeNormalization as _;
 

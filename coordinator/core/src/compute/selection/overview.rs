@@ -1,7 +1,10 @@
 //! Sums up a column over a whole selection: its values with their counts, or the points of a plot.
 
-use super::{Selected, columns::Column, rows::SelectedFile, values::natural_order};
-use crate::listing::pagination::{PresentError, bad_query};
+use super::{Selected, columns::Column};
+use crate::{
+    data::state::pagination::{PresentError, bad_query},
+    laboratory::{attributes::values::natural_order, search::rows::SelectedFile},
+};
 use microtome_proto::{
     attributes::comparable,
     columns::{ValueType, quantity},

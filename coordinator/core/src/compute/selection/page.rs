@@ -1,9 +1,12 @@
 //! Sorts a selection by a column, as far as one page needs it.
 
-use super::{Selected, rows::SelectedFile, values::natural_order};
+use super::Selected;
 use crate::{
-    listing::pagination::{PresentError, bad_query, cursor_at, invalid_cursor},
-    materials::records::MaterialsByAge,
+    data::{
+        records::materials::MaterialsByAge,
+        state::pagination::{self, PresentError, bad_query, cursor_at, invalid_cursor},
+    },
+    laboratory::{attributes::values::natural_order, search::rows::SelectedFile},
 };
 use microtome_proto::{
     MaterialId,
@@ -55,8 +58,7 @@ impl Selected {
         order: &SelectionOrder,
         query: &PageQuery,
     ) -> Result<(SelectionPage, Vec<&SelectedFile>), PresentError> {
-        let limit =
-            if order.brief == Some(true) { BRIEF_FILES_MAX } else { crate::listing::pagination::limit(query.limit)? };
+        let limit = if order.brief == Some(true) { BRIEF_FILES_MAX } else { pagination::limit(query.limit)? };
         let mut rest = self.positions(order)?;
         let compare = |one: &Position<'_>, other: &Position<'_>| one.compare(other, order.descending == Some(true));
         let count = rest.len();
@@ -127,8 +129,8 @@ impl Selected {
 
     /// Returns a page in the order and with the cursor of the list of materials.
     pub fn newest(mut self, query: &PageQuery) -> Result<Page<MaterialId>, PresentError> {
-        let limit = crate::listing::pagination::limit(query.limit)?;
-        if let Some(last) = crate::listing::pagination::after::<MaterialsByAge>(&[], query)? {
+        let limit = pagination::limit(query.limit)?;
+        if let Some(last) = pagination::after::<MaterialsByAge>(&[], query)? {
             self.files.retain(|file| file.sequence < last);
         }
         self.files.sort_by_key(|file| std::cmp::Reverse(file.sequence));

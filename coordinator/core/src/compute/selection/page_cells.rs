@@ -3,13 +3,16 @@
 use super::{
     Selected,
     result_columns::{of_whole_file, text_of},
-    rows::SelectedFile,
 };
 use crate::{
-    access::Subject,
-    materials::records::Materials,
-    results::{figures::RUN_COLUMNS, of_slide::ResultFinder},
-    state::reader::{StateError, StateReader, TableReader as _},
+    compute::results::{figures::RUN_COLUMNS, of_slide::ResultFinder},
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::Materials,
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::search::rows::SelectedFile,
+    people::access::Subject,
 };
 use indexmap::IndexSet;
 use microtome_proto::{
@@ -85,7 +88,7 @@ impl<'a> PageCells<'a> {
                 continue;
             };
             let is_built_in = BUILT_IN.iter().any(|(name, _)| *name == result.run.pipeline);
-            let mut values = result.into_values();
+            let mut values = result.into_figures();
             values.retain(|(name, value)| match name.as_str() {
                 "state" => true,
                 "outdated" => *value == true,

@@ -5,9 +5,9 @@ use super::{
     comparison::{Literal, Test},
     filter::{Filter, Logic},
     tokens::{Token, split_first},
-    values,
     words::Words,
 };
+use crate::laboratory::attributes::values;
 use microtome_proto::limits::{FILTER_LEN_MAX, FILTER_TERMS_MAX};
 use std::ops::Bound::{Excluded, Included, Unbounded};
 

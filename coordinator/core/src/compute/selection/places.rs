@@ -6,11 +6,13 @@ use super::{
     columns::{Field, KnownColumns},
     comparison::{Comparison, Test},
     filter::Filter,
-    rows::SelectedFile,
 };
 use crate::{
-    attributes::records::ColumnPlace,
-    listing::pagination::{PresentError, bad_query},
+    data::{
+        records::attributes::ColumnPlace,
+        state::pagination::{PresentError, bad_query},
+    },
+    laboratory::search::rows::SelectedFile,
 };
 use microtome_proto::case_number::number_key;
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,6 +1,6 @@
 //! Marks the earlier scans of a glass, so that a study does not count it twice unawares.
 
-use super::rows::{SelectedFile, Standing};
+use crate::laboratory::search::rows::{SelectedFile, Standing};
 use std::collections::BTreeMap;
 
 pub(super) fn mark(files: &mut [SelectedFile]) {

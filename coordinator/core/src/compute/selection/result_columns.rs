@@ -1,17 +1,24 @@
 //! Results as columns of a selection, such as `tissue.fraction`.
 
-use super::{columns::unknown, result_cache::ResultCell, rows::SelectedFile};
+use super::columns::unknown;
 use crate::{
-    access::Subject,
-    listing::pagination::{PresentError, bad_query},
-    pipelines::resolve::resolve_pipeline,
-    results::{
-        figures::RUN_COLUMNS,
-        of_slide::{ResultFinder, SlideResult},
-        regions::region_in,
+    compute::{
+        pipelines::resolve::resolve_pipeline,
+        results::{
+            figures::RUN_COLUMNS,
+            of_slide::{ResultFinder, SlideResult},
+            regions::region_in,
+        },
     },
-    search::visible::VisibleIndex,
-    state::reader::{SharedState, StateError, StateReader},
+    data::{
+        encoding::stored_records::StateError,
+        state::{
+            pagination::{PresentError, bad_query},
+            reader::{SharedState, StateReader},
+        },
+    },
+    laboratory::search::{result_cache::ResultCell, rows::SelectedFile, visible::VisibleIndex},
+    people::access::Subject,
 };
 use microtome_proto::search::MaterialKind;
 use serde_json::Value;
@@ -86,7 +93,7 @@ impl Question {
         }
         let Some(result) = of_whole_file(results) else { return ResultCell::SeveralRegions };
         let is_outdated = !result.outdated.is_empty();
-        let mut values = result.into_values();
+        let mut values = result.into_figures();
         let exact = values.iter().position(|(name, _)| *name == self.figure);
         let position = exact.or_else(|| values.iter().position(|(name, _)| name.eq_ignore_ascii_case(&self.figure)));
         ResultCell::Value { text: position.map(|at| text_of(values.swap_remove(at).1).into()), is_outdated }
@@ -203,7 +210,7 @@ fn unknown_figure(
     for (file, _) in files.iter().zip(cells).filter(|(_, cell)| matches!(cell, ResultCell::Value { .. })) {
         let results = state.briefly(|view| question.results(view, caller, &mut finder, file))?;
         if let Some(result) = of_whole_file(results).filter(|result| result.run.result.is_some()) {
-            let names = result.into_values().into_iter().map(|(figure, _)| format!("{prefix}{figure}"));
+            let names = result.into_figures().into_iter().map(|(figure, _)| format!("{prefix}{figure}"));
             return Ok(unknown(name, names.collect()));
         }
     }

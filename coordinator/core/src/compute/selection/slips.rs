@@ -4,14 +4,16 @@ use super::{
     columns::{Field, KnownColumns},
     comparison::{Comparison, Literal, Test},
     filter::Filter,
-    rows::SelectedFile,
 };
+use crate::laboratory::search::rows::SelectedFile;
 use microtome_proto::{
     attributes::comparable,
     columns::{ColumnDescription, ValueType},
 };
-use std::collections::{BTreeMap, BTreeSet};
-use std::ops::Bound;
+use std::{
+    collections::{BTreeMap, BTreeSet},
+    ops::Bound,
+};
 
 impl Filter {
     /// Says so if a value seems to mean another column, as in `er != pr`. In `stain = ER` it does not, if a file has that stain.

@@ -1,6 +1,6 @@
 //! Finds files by plain words, in what a list shows of them.
 
-use super::rows::SelectedFile;
+use crate::laboratory::search::rows::SelectedFile;
 use microtome_proto::attributes::comparable;
 
 /// A file must have them all, each in its path, case, stain, barcodes or attributes.

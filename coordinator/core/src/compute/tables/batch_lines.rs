@@ -2,20 +2,22 @@
 
 use super::{Finding, Line};
 use crate::{
-    access::{Action, Resource, Subject},
-    batches::{
-        backlog::{BacklogPage, BacklogPages},
-        records::{BatchRecord, RunsByBatch},
-        steps::{NO_SLIDE, OWN_OUTPUT},
+    compute::{
+        batches::steps::{NO_SLIDE, OWN_OUTPUT},
+        results::{of_slide::slide_of, outdated::Judge},
+        runs::lookup::state_only,
     },
-    materials::records::{Materials, MaterialsByAge},
-    results::{of_slide::slide_of, outdated::Judge},
-    runs::{records::Runs, views::state_only},
-    selection::rows::{DescriptionReader, SelectedFile},
-    state::{
-        key_encoding,
-        reader::{SharedState, StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            batches::{BacklogPage, BacklogPages, BatchRecord, RunsByBatch},
+            materials::{Materials, MaterialsByAge},
+            runs::Runs,
+        },
+        state::reader::{SharedState, StateReader, TableReader as _},
     },
+    laboratory::search::rows::{DescriptionReader, SelectedFile},
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{BatchId, MaterialId, RunId, batch::BatchState};
 use std::collections::BTreeMap;

@@ -5,16 +5,20 @@ use super::{
     described::{self, DescribedAttributes},
 };
 use crate::{
-    listing::pagination::{PresentError, bad_query},
-    results::{
-        figures::{flattened, only_figures, warnings_of},
-        regions::RegionName,
+    compute::{
+        results::{
+            figures::{flattened, only_figures, warnings_of},
+            regions::RegionName,
+        },
+        selection::columns::{ATTRIBUTE_PREFIX, Field},
     },
-    runs::records::RunRecord,
-    selection::{
-        columns::{ATTRIBUTE_PREFIX, Field},
-        rows::SelectedFile,
-        values::{natural_order, number},
+    data::{
+        records::runs::RunRecord,
+        state::pagination::{PresentError, bad_query},
+    },
+    laboratory::{
+        attributes::values::{natural_order, number},
+        search::rows::SelectedFile,
     },
 };
 use indexmap::IndexMap;

@@ -1,6 +1,6 @@
 //! Gives attributes to a table as their columns are described.
 
-use crate::{attributes::describing::misfit_note, selection::rows::SelectedFile};
+use crate::{compute::selection::describing::misfit_note, laboratory::search::rows::SelectedFile};
 use indexmap::IndexMap;
 use microtome_proto::{
     attributes::comparable,

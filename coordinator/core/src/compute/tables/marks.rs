@@ -1,14 +1,16 @@
 //! The marks that were drawn on slides, as rows.
 
 use crate::{
-    access::{Action, Resource, Subject},
-    annotations::{
-        records::{AnnotationRecord, AnnotationTotals},
-        views::page_by_id,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            annotations::{AnnotationRecord, AnnotationTotals},
+            materials::Materials,
+        },
+        state::reader::{SharedState, TableReader as _},
     },
-    materials::records::Materials,
-    selection::rows::SelectedFile,
-    state::reader::{SharedState, StateError, TableReader as _},
+    laboratory::{annotations::pages::page_by_id, search::rows::SelectedFile},
+    people::access::{Action, Resource, Subject},
 };
 use microtome_annotation::Mark;
 use microtome_proto::MaterialId;

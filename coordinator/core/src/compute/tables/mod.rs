@@ -3,28 +3,31 @@
 mod batch_lines;
 mod columns;
 mod described;
-mod marks;
+pub mod marks;
 mod versions;
 
 pub use marks::PixelSize;
 
-use self::{
-    batch_lines::BatchLines,
-    columns::{Columns, Layout},
-    described::DescribedAttributes,
-    marks::MarkRows,
-    versions::Versions,
-};
 use crate::{
-    access::Subject,
-    batches::records::BatchRecord,
-    listing::pagination::PresentError,
-    materials::records::Materials,
-    results::{of_slide::ResultFinder, outdated::Outdated, regions::RegionName},
-    runs::records::RunRecord,
-    selection::{Selected, rows::SelectedFile},
-    state::reader::{SharedState, StateError, StateReader, TableReader as _},
+    compute::{
+        results::{of_slide::ResultFinder, outdated::Outdated, regions::RegionName},
+        selection::Selected,
+    },
+    data::{
+        encoding::stored_records::StateError,
+        records::{batches::BatchRecord, materials::Materials, runs::RunRecord},
+        state::{
+            pagination::PresentError,
+            reader::{SharedState, StateReader, TableReader as _},
+        },
+    },
+    laboratory::search::rows::SelectedFile,
+    people::access::Subject,
 };
+use batch_lines::BatchLines;
+use columns::{Columns, Layout};
+use described::DescribedAttributes;
+use marks::MarkRows;
 use microtome_proto::{
     BatchId, MaterialId, RunId,
     search::MaterialKind,
@@ -32,6 +35,7 @@ use microtome_proto::{
 };
 use serde_json::{Value, json};
 use std::collections::BTreeMap;
+use versions::Versions;
 
 /// Files per step.
 const STEP: usize = 200;

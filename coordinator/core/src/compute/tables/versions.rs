@@ -1,9 +1,9 @@
 //! Decides under which name a table has the result of a pipeline's version.
 
 use crate::{
-    access::Subject,
-    results::of_slide::{ResultFinder, SlideResult},
-    state::reader::{StateError, StateReader},
+    compute::results::of_slide::{ResultFinder, SlideResult},
+    data::{encoding::stored_records::StateError, state::reader::StateReader},
+    people::access::Subject,
 };
 use microtome_proto::table::TableQuery;
 use std::collections::BTreeSet;

@@ -2,10 +2,13 @@
 //!
 //! They contain only hashes of passwords and tokens, so access to the log does not allow logging in.
 
-use super::{records::StoredPasswordHash, registration_and_removal_commands::UserLifecycleCommand};
+use crate::data::{
+    commands::registration_and_removal::{ProviderUser, UserLifecycleCommand},
+    records::accounts::StoredPasswordHash,
+};
 use microtome_proto::{CaseId, LastingId, SessionId, TeamId, Timestamp, UserId, account::TeamRole};
 use serde::{Deserialize, Serialize};
-use std::ops::Not;
+use std::{collections::BTreeMap, ops::Not};
 
 /// A change to accounts. Serialised as `"do": "account", "account": …`.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
@@ -181,4 +184,15 @@ pub struct CaseChanges {
     pub expires_in_s: Option<u64>,
     /// Default idle timeout of its materials in seconds. 0 clears it.
     pub idle_expires_in_s: Option<u64>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ProviderLogin {
+    pub person: ProviderUser,
+    /// `None` if no group decides it.
+    pub administrator: Option<bool>,
+    /// The teams that groups decide. Others stay as they are.
+    pub teams: BTreeMap<TeamId, Option<TeamRole>>,
+    /// A new session, with the hash of its refresh token and its end.
+    pub session: Option<(SessionId, String, Timestamp)>,
 }

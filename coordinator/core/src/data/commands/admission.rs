@@ -1,6 +1,6 @@
 //! Log entries of admission.
 
-use super::records::CredentialRecord;
+use crate::data::records::admission::CredentialRecord;
 use microtome_proto::{NodeId, ShareId, admission::AdmissionKey};
 use serde::{Deserialize, Serialize};
 

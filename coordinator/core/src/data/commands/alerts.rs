@@ -1,7 +1,6 @@
 //! Commands for alerts and the facts that they depend on.
 
-use super::activity::ActivityRecord;
-use crate::background::records::JobRecord;
+use crate::data::records::{alerts::ActivityRecord, background::JobRecord};
 use microtome_proto::{
     NodeId,
     alert::{Alert, StoredAlert},

@@ -1,6 +1,6 @@
 //! The ways in which applying a command can fail.
 
-use super::{outcome::Outcome, state::reader::StateError};
+use crate::data::{commands::outcome::Outcome, encoding::stored_records::StateError};
 use microtome_proto::Code;
 
 /// Why a command was not applied.

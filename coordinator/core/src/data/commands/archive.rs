@@ -1,6 +1,6 @@
 //! Commands for archiving and restoring.
 
-use super::health::ScrubProgress;
+use crate::data::records::archives::ScrubProgress;
 use microtome_proto::{MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};
 

@@ -1,7 +1,7 @@
 //! Commands that maintain the audit log. Since protocol 8.
 
-use super::{reads::Read, records::AuditFile};
-use microtome_proto::audit::OlderEntries;
+use crate::data::records::{actor::Actor, audit::AuditFile};
+use microtome_proto::{Timestamp, audit::OlderEntries};
 use serde::{Deserialize, Serialize};
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -21,4 +21,13 @@ pub enum AuditCommand {
     RecordReads {
         reads: Vec<Read>,
     },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Read {
+    pub at: Timestamp,
+    pub by: Actor,
+    pub action: String,
+    pub object: String,
+    pub detail: String,
 }

@@ -36,7 +36,7 @@ pub enum DeletionCommand {
         case: Option<CaseId>,
         materials: Vec<MaterialId>,
     },
-    /// See [`crate::erasure`]. A case's files come before it.
+    /// See [`crate::safekeeping::erasure`]. A case's files come before it.
     Erase {
         cases: Vec<CaseId>,
         materials: Vec<MaterialId>,
@@ -45,7 +45,7 @@ pub enum DeletionCommand {
     GiveWay {
         materials: Vec<MaterialId>,
     },
-    /// Deletes [stand-ins](super::stand_ins), so that the trash need not give way.
+    /// Deletes [stand-ins](crate::storage::trash::stand_ins), so that the trash need not give way.
     DropStandIns {
         replicas: Vec<(MaterialId, NodeId, Generation)>,
     },

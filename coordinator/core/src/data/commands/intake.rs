@@ -1,6 +1,6 @@
 //! Log entries for intake.
 
-use crate::intake::records::CaseRelation;
+use crate::data::records::materials::intake::CaseRelation;
 use microtome_proto::{
     CaseId, MaterialId, TeamId,
     announcement::Announcement,

@@ -1,6 +1,6 @@
 //! The fields of the commands that create a material.
 
-use crate::{materials::spec::MaterialSpec, placement::node_preference::NodeSelector};
+use crate::data::records::{materials::spec::MaterialSpec, node_selector::NodeSelector};
 use microtome_proto::{MaterialId, NodeId, internal::S3Checksums, material::Origin};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -35,7 +35,7 @@ pub struct NewUpload {
     pub partial: bool,
     /// The node that receives the upload.
     pub node: NodeId,
-    /// Whether it becomes live only with its [second copy](crate::second_copies).
+    /// Whether it becomes live only with its [second copy](crate::storage::second_copies).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub awaits_second_copy: bool,
     /// The node that takes that copy. Without one, the planner looks for one.

@@ -1,4 +1,4 @@
-//! The fields of the command that registers a node.
+//! The fields of the commands that register a node and record its disks.
 
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -15,4 +15,16 @@ pub struct NodeRegistration {
     pub labels: BTreeMap<String, String>,
     /// Software version of the node.
     pub version: String,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum DiskChange {
+    /// It is new, has come back, or has another folder.
+    InUse,
+    Lost {
+        cause: String,
+    },
+    /// It has no files any more, and is forgotten.
+    Drained,
 }

@@ -1,6 +1,6 @@
 //! The result of applying a command.
 
-use super::recovery::commands::Adoption;
+use crate::data::commands::recovery::Adoption;
 use microtome_proto::{
     BatchId, CaseId, Code, DeletionId, Generation, MaterialId, NodeId, PipelineId, Problem, RunId, ScheduleId,
     SessionId, TeamId, UserId, deletion::DeletionStep,
@@ -72,7 +72,7 @@ pub enum Outcome {
     },
     /// Part of a deletion was undone or purged.
     Step(DeletionStep),
-    /// Rejected without changes. For the exceptions, see [`ReplicaVerified`](super::command::Command::ReplicaVerified).
+    /// Rejected without changes. For the exceptions, see [`ReplicaVerified`](crate::data::commands::command::Command::ReplicaVerified).
     #[serde(rename = "refused")]
     Rejected {
         code: Code,

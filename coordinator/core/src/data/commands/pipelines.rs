@@ -1,13 +1,12 @@
 //! Commands for pipelines, run control, batches, schedules and notifications. Since
 //! protocol 5.
 
-use super::records::InstallOptions;
-use crate::{
-    batches::{backlog::NewBacklog, steps::BatchStep},
-    notifications::NotificationSubject,
-    runs::records::RunOptions,
-    schedules::owed::HandledArrivals,
-    state::tables::is_default,
+use crate::data::{
+    encoding::tables::is_default,
+    records::{
+        batches::NewBacklog, notifications::NotificationSubject, pipelines::InstallOptions, runs::RunOptions,
+        schedules::HandledArrivals,
+    },
 };
 use microtome_proto::{
     BatchId, Generation, MaterialId, PipelineId, RunId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner,
@@ -176,4 +175,25 @@ pub enum ScheduledAction {
     Batch { batch: Box<NewBatch> },
     /// Start nothing.
     Nothing { reason: String },
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+pub struct BatchStep {
+    pub batch: BatchId,
+    pub(crate) number: u64,
+    /// In the order of the backlog. The last ones may be left to the next step.
+    pub items: Vec<(u32, Fate)>,
+    /// Set if the submitter's rights have ended.
+    pub(crate) stop: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fate {
+    /// One run with the batch's parameters, or one with each of these.
+    Run {
+        inputs: Vec<MaterialId>,
+        parameters: Vec<serde_json::Value>,
+    },
+    Skip(String),
 }

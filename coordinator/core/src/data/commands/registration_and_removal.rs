@@ -2,7 +2,7 @@
 //!
 //! Like passwords, invitation tokens appear only as hashes.
 
-use super::records::{ProviderRights, StoredPasswordHash};
+use crate::data::records::accounts::{ProviderRights, StoredPasswordHash};
 use microtome_proto::{InvitationId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
@@ -11,7 +11,7 @@ use std::ops::Not;
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "people", rename_all = "snake_case")]
 pub enum UserLifecycleCommand {
-    /// Creates a user, with fields that [`AccountCommand::CreateUser`](super::commands::AccountCommand::CreateUser) lacks.
+    /// Creates a user, with fields that [`AccountCommand::CreateUser`](crate::data::commands::accounts::AccountCommand::CreateUser) lacks.
     Add(Box<NewUser>),
     /// Updates a user's display name and e-mail address. Omitted fields are kept, and an empty string clears a field.
     #[serde(rename = "describe")]

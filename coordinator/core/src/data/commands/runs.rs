@@ -1,6 +1,6 @@
 //! The fields of the command that submits a run.
 
-use crate::{runs::records::RunOptions, state::tables::is_default};
+use crate::data::{encoding::tables::is_default, records::runs::RunOptions};
 use microtome_proto::{MaterialId, material::Owner};
 use serde::{Deserialize, Serialize};
 

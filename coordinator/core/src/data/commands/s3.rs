@@ -1,6 +1,6 @@
 //! Log entries for S3.
 
-use super::records::MultipartRecord;
+use crate::data::records::s3::MultipartRecord;
 use microtome_proto::{
     MaterialId,
     internal::{S3Checksums, S3Part},

@@ -1,8 +1,8 @@
 //! Log entries for replications.
 
-use crate::second_sites::copied_work::Copier;
 use microtome_proto::{
     copies::CopiedWork,
+    material::Owner,
     site::{SiteReport, SiteSettings},
 };
 use serde::{Deserialize, Serialize};
@@ -31,4 +31,21 @@ pub enum SiteCommand {
     Forget {
         id: String,
     },
+}
+
+/// Who brings the work.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Copier {
+    /// A user id or a token's subject.
+    pub id: String,
+    pub name: String,
+    pub owner: Option<Owner>,
+    /// Only an administrator writes in other people's names.
+    pub is_administrator: bool,
+}
+
+impl Copier {
+    pub(crate) fn signed(&self, author: &str) -> String {
+        if self.is_administrator { author.to_owned() } else { format!("{author} (copied by {})", self.name) }
+    }
 }

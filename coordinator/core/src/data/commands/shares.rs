@@ -1,6 +1,6 @@
 //! Log entries for shares.
 
-use super::records::ShareRecord;
+use crate::data::records::shares::ShareRecord;
 use microtome_proto::ShareId;
 use serde::{Deserialize, Serialize};
 

@@ -1,6 +1,6 @@
 //! Commands about the source of one space.
 
-use super::records::SourceSettings;
+use crate::data::records::sources::SourceSettings;
 use microtome_proto::{
     MaterialId,
     internal::sources::{CheckedFile, FileChange, SampledFile},

@@ -1,7 +1,6 @@
 //! Commands for spaces and their files.
 
-use super::webhooks::apply::WebhookStep;
-use microtome_proto::{MaterialId, space::PatchSpace};
+use microtome_proto::{MaterialId, Timestamp, space::PatchSpace};
 use serde::{Deserialize, Serialize};
 
 /// A change of a space.
@@ -32,4 +31,25 @@ pub enum SpaceCommand {
         /// The expected material. If the key has been overwritten, nothing is deleted.
         material: MaterialId,
     },
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum WebhookStep {
+    /// Waiting messages go to the new URL. Without one, they and the losses are dropped.
+    Set { url: Option<String> },
+    /// Records an attempt to send a message.
+    Tried { message: u64, fate: Fate },
+    /// Ends the alert about messages that were given up.
+    ForgetLosses,
+}
+
+/// What becomes of a message after an attempt.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Fate {
+    /// It was sent, or need not be.
+    Done,
+    RetryAt(Timestamp),
+    GivenUp,
 }

@@ -1,6 +1,9 @@
 //! Log entries of a standby.
 
-use super::pages::{Entry, PageHeader, Position};
+use crate::data::records::{
+    mirror_pages::{Entry, Position},
+    standby::PageHeader,
+};
 use microtome_proto::{MaterialId, NodeId, standby::StandBy};
 use serde::{Deserialize, Serialize};
 

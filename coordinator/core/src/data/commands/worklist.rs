@@ -1,6 +1,6 @@
 //! The commands of the daily work on cases.
 
-use super::records::{NoteContent, Topic};
+use crate::data::records::worklist::{NoteContent, Topic};
 use microtome_proto::{CaseId, MaterialId, UserId, worklist::CasePriority};
 use serde::{Deserialize, Serialize};
 

@@ -52,7 +52,7 @@ impl Answer {
 }
 
 impl Participation {
-    pub(super) const fn is_explained(&self) -> bool {
+    pub(crate) const fn is_explained(&self) -> bool {
         !matches!(self.deleted_with, DeletedWith::Nothing(reason) if reason.is_empty())
             && self.events.is_explained()
             && self.search.is_explained()

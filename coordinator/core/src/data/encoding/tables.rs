@@ -1,10 +1,10 @@
-//! The macro that declares a table of the cluster state. Each subject declares its tables in its `records` module.
+//! The macro that declares a table of the cluster state.
 //!
 //! Indexes and totals are derived from the primary records when those are written, so planning never scans everything.
 //! Lists for users are keyed newest first, and queues oldest first.
 
 /// A table has a name, a tag, its types, the encoding and decoding of its key, and then its
-/// [`Participation`](super::participation::Participation). An index names the table whose answers it shares instead.
+/// [`Participation`](crate::data::encoding::participation::Participation). An index names the table whose answers it shares instead.
 ///
 /// A tag is any byte. The printable ones are used up, so new tables count on from `0x80`.
 macro_rules! table {
@@ -16,12 +16,12 @@ macro_rules! table {
         #[derive(Debug)]
         pub enum $name {}
 
-        impl $crate::state::reader::Table for $name {
+        impl $crate::data::encoding::stored_records::Table for $name {
             const TAG: u8 = $tag;
             type Key = $key;
             type Record = $record;
 
-            $crate::state::tables::table!(@answers $($answers)+);
+            $crate::data::encoding::tables::table!(@answers $($answers)+);
 
             fn encode($k: &Self::Key) -> Vec<u8> {
                 $encode
@@ -34,14 +34,14 @@ macro_rules! table {
     };
     (@answers index_of: $source:ident,) => {
         const IS_INDEX: bool = true;
-        const PARTICIPATION: $crate::state::participation::Participation =
-            <$source as $crate::state::reader::Table>::PARTICIPATION;
+        const PARTICIPATION: $crate::data::encoding::participation::Participation =
+            <$source as $crate::data::encoding::stored_records::Table>::PARTICIPATION;
     };
     (@answers $($question:ident: $answer:expr,)+) => {
         const IS_INDEX: bool = false;
-        const PARTICIPATION: $crate::state::participation::Participation = {
-            use $crate::state::participation::answers::*;
-            $crate::state::participation::Participation { $($question: $answer),+ }
+        const PARTICIPATION: $crate::data::encoding::participation::Participation = {
+            use $crate::data::encoding::participation::answers::*;
+            $crate::data::encoding::participation::Participation { $($question: $answer),+ }
         };
     };
 }

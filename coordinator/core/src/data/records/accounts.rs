@@ -1,16 +1,11 @@
-//! Tables for users, sessions, teams, cases and revoked tokens.
+//! Tables for users, sessions, teams and revoked tokens.
 
-use crate::materials::records::Materials;
-use crate::state::{
+use crate::data::encoding::{
     key_encoding,
     tables::{is_default, table},
 };
-use microtome_proto::space::PeriodsSetAt;
 use microtome_proto::{
-    CaseId, InvitationId, LastingId, MaterialId, SessionId, TeamId, Timestamp, UserId,
-    account::{CaseState, TeamRole},
-    material::Owner,
-    worklist::CasePriority,
+    InvitationId, LastingId, SessionId, TeamId, Timestamp, UserId, account::TeamRole, material::Owner,
 };
 use serde::{Deserialize, Serialize};
 use std::{collections::BTreeMap, fmt, ops::Not};
@@ -188,61 +183,20 @@ impl TeamRecord {
     }
 }
 
-/// A case: materials of a team that belong together.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct CaseRecord {
-    /// That of its original, if it is a copy. Any other case's follows from its id.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub identity: Option<LastingId>,
-    pub team: TeamId,
-    pub name: String,
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub description: String,
-    /// The creator's token subject.
-    pub created_by: String,
-    pub created_at: Timestamp,
-    /// The lifetime in seconds of those of its materials that have none of their own.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expires_in_s: Option<u64>,
-    /// Likewise, their idle timeout.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub idle_expires_in_s: Option<u64>,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub periods_set_at: PeriodsSetAt,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub state: CaseState,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub assignee: Option<UserId>,
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub priority: CasePriority,
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub expected_slides: Option<u32>,
-    /// Whether their arrival has been announced.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub is_complete: bool,
-    /// When its portable form last changed, in milliseconds. In a recovery the highest wins.
-    #[serde(default, skip_serializing_if = "is_default")]
-    pub version: u64,
-    /// The `Idempotency-Key` that it was created with.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub request: Option<String>,
-    /// When it was deleted. Its materials are deleted gradually, and the record is removed with the last one.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub deleted_at: Option<Timestamp>,
-}
-
 table!(
     /// All users, oldest first.
     Users, b'U', UserId => UserRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: User,
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Index: users by their names in lower case.
     UsersByName, b'N', String => UserId,
     |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     index_of: Users,
 );
+
 table!(
     /// All sessions that have not ended.
     Sessions, b'S', SessionId => SessionRecord,
@@ -254,12 +208,14 @@ table!(
     second_site: Partly("only the tokens of service accounts"),
     erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Index: the sessions of a user.
     SessionsOfUser, b's', (UserId, SessionId) => (),
     |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes),
     index_of: Sessions,
 );
+
 table!(
     /// Index: sessions by expiry time.
     SessionsByExpiry, b'e', (Timestamp, SessionId) => (),
@@ -270,47 +226,21 @@ table!(
     },
     index_of: Sessions,
 );
+
 table!(
     /// All teams, oldest first.
     Teams, b'T', TeamId => TeamRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
     deleted_with: Team, events: READ_ON_DEMAND, search: NOT_SEARCHED,
     recovery: Partly("only with one of its cases, and without its members"), second_site: Yes, erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Index: the teams of a user.
     TeamsOfUser, b'y', (UserId, TeamId) => TeamRole,
     |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes),
     index_of: Teams,
 );
-table!(
-    /// All cases, oldest first.
-    Cases, b'C', CaseId => CaseRecord, |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
-    deleted_with: Case,
-    events: Yes, search: Yes, recovery: Partly("only if it has a file"),
-    second_site: Yes,
-    erasure: Yes,
-);
-table!(
-    /// Index: the cases of a team, deleted ones left out.
-    CasesOfTeam, b'c', (TeamId, CaseId) => (),
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::numbered(key.1.as_str())].concat(), |bytes| key_encoding::take_ids(bytes),
-    index_of: Cases,
-);
-table!(
-    /// Index: cases that were deleted and have materials left.
-    DeletedCases, b'd', CaseId => (), |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
-    index_of: Cases,
-);
-table!(
-    /// Index: the materials of a case, the newest first, deleted ones left out.
-    MaterialsByCase, b'k', (CaseId, u64) => MaterialId,
-    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::newest_first(key.1)].concat(),
-    |bytes| {
-        let (case, rest) = key_encoding::take_id(bytes)?;
-        Some((case, key_encoding::decode_newest_first(rest)?))
-    },
-    index_of: Materials,
-);
+
 table!(
     /// Revoked tokens, kept until they expire. The key is the BLAKE3 hash of the signed content, or a session id.
     Revoked, b'R', String => Timestamp,
@@ -322,12 +252,14 @@ table!(
     second_site: Partly("only single tokens"),
     erasure: NO_PATIENT_DATA,
 );
+
 table!(
-    /// Index: identity provider users by the [encoded owner](crate::spaces::records::owner_text) of their uploads.
+    /// Index: identity provider users by the [encoded owner](crate::data::records::spaces::owner_text) of their uploads.
     UsersByOwner, b'2', String => UserId,
     |owner| owner.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     index_of: Users,
 );
+
 table!(
     /// Index: users by their e-mail address in lower case. Several may have the same one.
     UsersByEmail, b'3', (String, UserId) => (),
@@ -338,6 +270,7 @@ table!(
     },
     index_of: Users,
 );
+
 table!(
     /// All invitations that were not accepted yet.
     Invitations, b'4', InvitationId => InvitationRecord,
@@ -352,15 +285,3 @@ table!(
 
 /// Maximum number of sessions or tokens pruned per command.
 pub(crate) const PRUNED_MAX: usize = 1_000;
-
-table!(
-    /// The token subjects that have marked a case as read since its last file arrived.
-    CaseReaders, b'=', (CaseId, String) => (),
-    |key| [key_encoding::numbered(key.0.as_str()), key.1.as_bytes().to_vec()].concat(),
-    |bytes| {
-        let (case, reader) = key_encoding::take_id(bytes)?;
-        Some((case, String::from_utf8(reader.to_vec()).ok()?))
-    },
-    deleted_with: Case,
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
-);

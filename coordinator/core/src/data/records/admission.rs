@@ -1,6 +1,6 @@
 //! The tables of admission.
 
-use crate::state::{key_encoding, tables::table};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{NodeId, ShareId, admission::AdmissionKey};
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;

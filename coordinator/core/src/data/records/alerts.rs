@@ -1,11 +1,13 @@
-//! Active alerts, and the history of disks and of the secret that evidence depends on.
+//! Active alerts, and the history of activity, of disks and of the secret that evidence depends on.
 
-use crate::state::{key_encoding, tables::table};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, Timestamp,
     alert::{Alert, AlertKind, StoredAlert},
+    trend::ActivityHour,
 };
 use serde::{Deserialize, Serialize};
+use std::collections::BTreeMap;
 
 /// Identifies an alert while its figures change.
 pub fn alert_key(alert: &Alert) -> String {
@@ -34,6 +36,7 @@ table!(
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
     erasure: No("it ends with its cause"),
 );
+
 table!(
     /// Used bytes of each node's disk, oldest first.
     DiskHistory, b'Y', NodeId => Vec<(Timestamp, u64)>,
@@ -49,5 +52,20 @@ table!(
     |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
     deleted_with: Nothing("newer observations replace it"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
+);
+
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct ActivityRecord {
+    pub counted_at: Option<Timestamp>,
+    /// Each node's counter at that time.
+    pub tiles_served: BTreeMap<NodeId, u64>,
+    pub hours: Vec<ActivityHour>,
+}
+
+table!(
+    Activity, b'_', () => ActivityRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("newer counts replace it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: OF_THIS_CLUSTER,
     erasure: NO_PATIENT_DATA,
 );

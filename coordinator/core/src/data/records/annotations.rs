@@ -1,6 +1,6 @@
 //! Tables for annotations. Every key begins with the material.
 
-use crate::state::{key_encoding, tables::table};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{MaterialId, Timestamp};
 use serde::{Deserialize, Serialize};
 

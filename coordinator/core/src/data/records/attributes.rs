@@ -1,10 +1,8 @@
 //! The descriptions of a place's columns, and the values that its last sheet has replaced.
 
-use super::entries::Metadata;
-use crate::{
-    accounts::records::CaseRecord,
-    materials::records::MaterialRecord,
-    state::{key_encoding, tables::table},
+use crate::data::{
+    encoding::{key_encoding, tables::table},
+    records::{cases::CaseRecord, materials::MaterialRecord},
 };
 use microtome_proto::{MaterialId, TeamId, Timestamp, columns::ColumnDescription};
 use serde::{Deserialize, Serialize};
@@ -71,6 +69,7 @@ table!(
     search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes,
     erasure: No("it has the names of columns and their marks, but no values"),
 );
+
 table!(
     /// What the last sheet that has changed a file has replaced.
     EarlierValues, 0xb4, MaterialId => EarlierRecord,
@@ -78,3 +77,5 @@ table!(
     deleted_with: Material, events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS,
     second_site: No("a sheet is undone where it was attached"), erasure: Yes,
 );
+
+pub(crate) type Metadata = BTreeMap<String, String>;

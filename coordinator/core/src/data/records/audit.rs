@@ -1,11 +1,11 @@
 //! The tables of the audit log.
 
-use crate::{
-    command::Actor,
-    state::{
+use crate::data::{
+    encoding::{
         key_encoding,
         tables::{is_default, table},
     },
+    records::actor::Actor,
 };
 use microtome_proto::{
     MaterialId, Timestamp,
@@ -103,7 +103,7 @@ table!(
     erasure: NO_PATIENT_DATA,
 );
 table!(
-    /// The hash of a name, and the id of a material or case that has had it. See [`super::name_index`].
+    /// The hash of a name, and the id of a material or case that has had it. See [`crate::safekeeping::audit::name_index`].
     AuditNames, b'|', (String, String) => (),
     |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
     index_of: Audit,

@@ -1,6 +1,6 @@
 //! Background jobs, and what is remembered of them.
 
-use crate::state::tables::table;
+use crate::data::encoding::tables::table;
 use microtome_proto::{ScheduleId, Timestamp, alert::AlertKind};
 use serde::{Deserialize, Serialize};
 
@@ -26,7 +26,7 @@ impl JobKind {
         self.alert_kind().topic()
     }
 
-    pub(super) const fn alert_kind(self) -> AlertKind {
+    pub(crate) const fn alert_kind(self) -> AlertKind {
         match self {
             Self::Recipient | Self::LostMessages => AlertKind::RecipientFailing,
             Self::Schedule => AlertKind::ScheduleFailing,
@@ -43,7 +43,7 @@ impl JobKind {
         matches!(self, Self::Recipient | Self::Schedule | Self::IdentityProvider)
     }
 
-    pub(super) const fn remedy(self) -> &'static str {
+    pub(crate) const fn remedy(self) -> &'static str {
         match self {
             Self::Recipient => {
                 "Correct it under [alerts] or [messages], or at the other side, and run 'microtome cluster test'. For an address that a user has given, add --forget."

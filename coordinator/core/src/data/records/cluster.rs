@@ -1,14 +1,8 @@
-//! The single record with the cluster's identity and counters.
+//! The cluster's identity, counters and origin.
 
-use crate::{
-    deletions::giving_way::GaveWay,
-    last_backup::BackupCheckRecord,
-    listing::records::ScopesBuilt,
-    old_data::since,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        tables::{is_default, table},
-    },
+use crate::data::{
+    encoding::tables::{is_default, table},
+    records::{deletions::GaveWay, listing::ScopesBuilt},
 };
 use microtome_proto::{ClusterId, Timestamp, cluster::Bandwidth};
 use serde::{Deserialize, Serialize};
@@ -71,7 +65,7 @@ pub struct MetaRecord {
     /// Credentials from before this time were revoked in a review.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub revoked_before: Option<Timestamp>,
-    /// How far the index [`crate::listing::records::InScope`] is built.
+    /// How far the index [`crate::data::records::listing::InScope`] is built.
     #[serde(skip_serializing_if = "is_default")]
     pub scopes_built: ScopesBuilt,
     /// When tracking of user activity started.
@@ -95,7 +89,7 @@ pub struct MetaRecord {
     /// Like `gave_way`, but only for files that people had deleted.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deleted_gave_way: Option<GaveWay>,
-    /// When [stand-ins](crate::deletions::stand_ins) last made room for other work.
+    /// When [stand-ins](crate::storage::trash::stand_ins) last made room for other work.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub stand_ins_dropped_at: Option<Timestamp>,
 }
@@ -141,7 +135,7 @@ impl MetaRecord {
 
     /// Returns the cluster's protocol version. Commands that need a higher one are not proposed.
     pub fn protocol(&self) -> u32 {
-        self.raised_to.max(since::FIRST)
+        self.raised_to.max(FIRST)
     }
 }
 
@@ -153,19 +147,58 @@ table!(
     erasure: NO_PATIENT_DATA,
 );
 
-/// See [`MetaRecord::awaits_review`].
-pub fn awaits_review<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
-    Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.awaits_review()))
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct BackupCheckRecord {
+    pub checked_at: Timestamp,
+    /// When the newest backup that was read had been made.
+    pub created_at: Option<Timestamp>,
+    pub error: Option<String>,
 }
 
-/// Whether a credential of this age may have been revoked in the time that a restore has undone.
-pub(crate) fn is_from_before_restore<V: StateReader + ?Sized>(
-    view: &V,
-    created_at: Timestamp,
-) -> Result<bool, StateError> {
-    Ok(Some(created_at) < view.get_record::<Meta>(&())?.and_then(|meta| meta.credentials_from()))
+/// Where every log begins.
+pub(crate) const FIRST: u32 = 1;
+
+/// Origin of the cluster state.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FoundingRecord {
+    pub at: Option<Timestamp>,
+    pub from: FoundingSource,
+    /// Random value generated at each restore and sent with every message between coordinators. A coordinator that
+    /// still has the previous state is rejected and cannot outvote the others.
+    pub lineage: Option<String>,
+    /// Users up to this number are not in the state and may have existed.
+    pub users_skipped: u64,
 }
 
-pub fn bandwidth<V: StateReader + ?Sized>(view: &V) -> Result<Bandwidth, StateError> {
-    Ok(view.get_record::<Meta>(&())?.unwrap_or_default().bandwidth)
+impl FoundingRecord {
+    pub(crate) fn had_users(&self, meta: &MetaRecord) -> bool {
+        meta.user_last > self.users_skipped
+    }
 }
+
+/// The source from which a cluster state was created.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum FoundingSource {
+    /// A new cluster.
+    #[default]
+    New,
+    /// A backup.
+    Backup,
+    /// Only the cluster id. Materials are recovered from the nodes.
+    Nodes,
+    /// The log of the only surviving coordinator.
+    Survivor,
+    /// A source introduced by a later version.
+    #[serde(other)]
+    Other,
+}
+
+table!(
+    /// The single [`FoundingRecord`]. Empty in clusters founded before version 0.7.
+    Founding, b'1', () => FoundingRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
+    deleted_with: Nothing("a cluster always has it"),
+    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
+    erasure: NO_PATIENT_DATA,
+);

@@ -1,55 +1,23 @@
 //! What the trash keeps of deleted files and cases, and its indexes.
 
-use super::giving_way;
-use crate::materials::records::Materials;
-use crate::{
-    access::Place,
-    accounts::records::CaseRecord,
-    materials::{records::MaterialRecord, state::FileState},
-    nodes::records::TotalsRecord,
-    spaces::{admit_and_publish::OVERWRITE_GRACE_MS, quotas::add, records::CaseOrSpace},
-    state::{
-        index_updates::IndexEntries,
+use crate::data::{
+    encoding::{
         key_encoding,
-        reader::{StateError, TableReader as _},
         tables::{is_default, table},
-        transaction::StateTransaction,
     },
-    worklist::records::NoteRecord,
+    records::{
+        cases::CaseRecord,
+        materials::{MaterialRecord, Materials, replicas::TotalsRecord, state::FileState},
+        place::Place,
+        spaces::CaseOrSpace,
+        worklist::NoteRecord,
+    },
 };
 use microtome_proto::{
-    CaseId, DeletionId, MaterialId, Timestamp, announcement::Announcement, deletion::DeletionKind, material::Owner,
-    redaction::Redaction, space::Visibility,
+    CaseId, DeletionId, MaterialId, NodeId, Timestamp, announcement::Announcement, deletion::DeletionKind,
 };
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
-
-/// Why a file is in the trash, and until when.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Removal {
-    pub deletion: DeletionId,
-    pub kind: DeletionKind,
-    pub at: Timestamp,
-    /// A hold keeps it longer.
-    pub until: Timestamp,
-    /// Whether it is a result that has followed an input, and returns with it.
-    pub follows_input: bool,
-    /// Who could read its space, and what was hidden from them.
-    pub openness: Option<(Visibility, Redaction)>,
-    /// Set if it had to leave its place. Other files still name theirs in their terms.
-    pub former_place: Option<FormerPlace>,
-    /// Only in old data: it was [hidden](crate::old_data::hidden) before its case or input was deleted.
-    pub was_hidden: bool,
-}
-
-/// Where a file returns to when it is taken out of the trash.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct FormerPlace {
-    pub(crate) case: Option<CaseId>,
-    pub(crate) space: Option<String>,
-    pub(crate) key: Option<String>,
-    pub(crate) owner: Option<Owner>,
-}
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 pub struct DeletionRecord {
@@ -81,12 +49,6 @@ pub struct KeptCase {
     /// Each with its number, and whether it still waited for its recipient.
     pub notes: Vec<(u64, NoteRecord, bool)>,
     pub announcement: Option<Announcement>,
-}
-
-impl Removal {
-    pub(crate) const fn new(deletion: DeletionId, kind: DeletionKind, at: Timestamp, until: Timestamp) -> Self {
-        Self { deletion, kind, at, until, follows_input: false, openness: None, former_place: None, was_hidden: false }
-    }
 }
 
 impl MaterialRecord {
@@ -123,6 +85,7 @@ table!(
     second_site: No("a second site has a trash of its own"),
     erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Deleted cases that can be brought back.
     KeptCases, 0xa1, CaseId => KeptCase,
@@ -130,6 +93,7 @@ table!(
     deleted_with: Nothing("it goes when its time in the trash ends"), events: READ_ON_DEMAND, search: NOT_SEARCHED,
     recovery: ONLY_IN_BACKUPS, second_site: No("a second site has a trash of its own"), erasure: Yes,
 );
+
 table!(
     /// Index: kept cases by the end of their time in the trash.
     KeptCasesByEnd, 0xa2, (Timestamp, CaseId) => (),
@@ -140,6 +104,7 @@ table!(
     },
     index_of: KeptCases,
 );
+
 table!(
     /// Index: the files of a deletion, the oldest first, so that inputs come before their results.
     KeptFiles, 0xa3, (DeletionId, u64) => MaterialId,
@@ -150,12 +115,14 @@ table!(
     },
     index_of: Materials,
 );
+
 table!(
     /// Index: all kept files, which lists can so leave out without reading them.
     KeptIds, 0xa8, MaterialId => (),
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     index_of: Materials,
 );
+
 table!(
     /// Totals of [`KeptFiles`] by place, which decides who sees them.
     KeptTotals, 0xa4, (DeletionId, Place) => TotalsRecord,
@@ -166,6 +133,7 @@ table!(
     },
     index_of: Materials,
 );
+
 table!(
     /// Index: kept files by their case or space.
     KeptInPlace, 0xa5, (CaseOrSpace, MaterialId) => (),
@@ -176,46 +144,71 @@ table!(
     },
     index_of: Materials,
 );
-pub(crate) fn add_to_index(
-    index: &mut IndexEntries,
-    id: &MaterialId,
-    record: &MaterialRecord,
-) -> Result<(), StateError> {
-    let Some(removal) = record.removal() else { return Ok(()) };
-    index.add::<KeptIds>(id, &())?;
-    if !removal.follows_input {
-        index.add::<KeptFiles>(&(removal.deletion.clone(), record.sequence), id)?;
-    }
-    if let Some(place) = CaseOrSpace::of(&record.spec.terms) {
-        index.add::<KeptInPlace>(&(place, id.clone()), &())?;
-    }
-    Ok(())
+
+/// Which files give way first.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Turn {
+    Expired,
+    Overwritten,
+    /// By a person, here or at the first site.
+    Deleted,
 }
 
-/// Call this after the indexes are updated.
-pub(crate) fn update_totals(
-    txn: &mut StateTransaction<'_>,
-    before: Option<&MaterialRecord>,
-    after: Option<&MaterialRecord>,
-) -> Result<(), StateError> {
-    for (record, is_new) in [(before, false), (after, true)] {
-        let Some(record) = record else { continue };
-        let Some(removal) = record.removal() else { continue };
-        if !removal.follows_input {
-            add::<KeptTotals>(txn, &(removal.deletion.clone(), Place::of(record)), record.size, is_new)?;
+impl Turn {
+    pub const fn of(kind: DeletionKind) -> Self {
+        match kind {
+            DeletionKind::Expired | DeletionKind::Refused => Self::Expired,
+            DeletionKind::Overwritten => Self::Overwritten,
+            DeletionKind::Files | DeletionKind::Case | DeletionKind::FirstSite => Self::Deleted,
         }
-        giving_way::add_to_totals(txn, record, is_new)?;
     }
-    match before.and_then(MaterialRecord::removal) {
-        Some(removal) => remove_if_empty(txn, &removal.deletion),
-        None => Ok(()),
+
+    /// The last turn has no mark, like all entries before protocol 11. The time that follows begins with a higher byte.
+    const fn mark(self) -> &'static [u8] {
+        match self {
+            Self::Expired => &[0],
+            Self::Overwritten => &[1],
+            Self::Deleted => &[],
+        }
+    }
+
+    const fn take(bytes: &[u8]) -> (Self, &[u8]) {
+        match bytes {
+            [0, rest @ ..] => (Self::Expired, rest),
+            [1, rest @ ..] => (Self::Overwritten, rest),
+            _ => (Self::Deleted, bytes),
+        }
     }
 }
 
-pub(crate) fn remove_if_empty(txn: &mut StateTransaction<'_>, id: &DeletionId) -> Result<(), StateError> {
-    let has_files = txn.scan_keys::<KeptTotals>(&key_encoding::numbered(id.as_str()), None).next().is_some();
-    if !has_files && txn.get_record::<Deletions>(id)?.is_some_and(|deletion| deletion.case.is_none()) {
-        txn.remove::<Deletions>(id);
-    }
-    Ok(())
+/// The last time that files left the trash for lack of room.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct GaveWay {
+    pub at: Timestamp,
+    /// When the newest of them had been deleted.
+    pub deleted_at: Timestamp,
+    pub bytes: u64,
 }
+
+table!(
+    /// Index: the sizes of the replicas that may give way on a node, by their turn and then the earliest removed first.
+    KeptOnNode, 0xa6, (NodeId, Turn, Timestamp, MaterialId) => u64,
+    |key| [&key_encoding::node(&key.0), key.1.mark(), &key_encoding::time(key.2), &key_encoding::material(&key.3)].concat(),
+    |bytes| {
+        let (node, rest) = key_encoding::take_node(bytes)?;
+        let (turn, rest) = Turn::take(rest);
+        let (at, rest) = key_encoding::take_time(rest)?;
+        Some((node, turn, at, key_encoding::exact(key_encoding::take_material(rest))?))
+    },
+    index_of: Materials,
+);
+
+table!(
+    /// Totals of [`KeptOnNode`].
+    KeptBytes, 0xa7, NodeId => TotalsRecord, |id| key_encoding::node(id),
+    |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
+    index_of: Materials,
+);
+
+/// How long an overwritten file stays readable for clients already redirected to it.
+pub(crate) const OVERWRITE_GRACE_MS: u64 = 60_000;

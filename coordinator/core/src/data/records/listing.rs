@@ -1,8 +1,8 @@
 //! An index for listing the records that a caller may see without scanning all others.
 
-use crate::{
-    spaces::records::owner_text,
-    state::{key_encoding, tables::table},
+use crate::data::{
+    encoding::{key_encoding, tables::table},
+    records::spaces::owner_text,
 };
 use microtome_proto::{BatchId, MaterialId, RunId, TeamId, material::Owner, space::Member};
 use serde::{Deserialize, Serialize};

@@ -1,11 +1,10 @@
 //! The node record and its tables.
 
-use super::disks::DiskRecord;
-use crate::materials::records::Materials;
-use crate::state::{key_encoding, tables::table};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, Timestamp,
-    node::{Lifecycle, Scheduling},
+    disk::Disk,
+    node::{Lifecycle, Scheduling, UPLOAD_CHECK_LABEL},
 };
 use serde::{Deserialize, Serialize};
 use std::collections::BTreeMap;
@@ -39,15 +38,6 @@ pub struct NodeRecord {
     pub disks: Vec<DiskRecord>,
 }
 
-/// Storage totals of a node.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct TotalsRecord {
-    /// Number of verified replicas.
-    pub replicas: u64,
-    /// Their total size.
-    pub bytes: u64,
-}
 table!(
     /// All nodes ever registered, in the order of their registration.
     Nodes, b'n', NodeId => NodeRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
@@ -55,14 +45,52 @@ table!(
     events: Yes, search: NOT_SEARCHED, recovery: No("nodes register again"), second_site: OF_THIS_CLUSTER,
     erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Node ids by instance id.
     Instances, b'i', String => NodeId,
     |instance| instance.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     index_of: Nodes,
 );
-table!(
-    /// Storage totals by node.
-    NodeTotals, b't', NodeId => TotalsRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
-    index_of: Materials,
-);
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskName {
+    /// Absent for a disk that had failed before the cluster first heard of it, or was too full to store one.
+    pub id: Option<String>,
+    pub folder: String,
+    pub serial: Option<String>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct DiskRecord {
+    pub name: DiskName,
+    pub loss: Option<Loss>,
+}
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Loss {
+    pub at: Timestamp,
+    /// Completes a sentence that begins with the folder.
+    pub cause: String,
+}
+
+impl DiskName {
+    pub(crate) fn of(disk: &Disk) -> Self {
+        Self { id: disk.id.clone(), folder: disk.folder.clone(), serial: disk.serial.clone() }
+    }
+
+    pub(crate) fn is_same_disk(&self, other: &Self) -> bool {
+        self.id == other.id && (self.id.is_some() || self.folder == other.folder)
+    }
+
+    /// A disk whose id cannot be read or written goes by its folder.
+    pub(crate) fn matches(&self, disk: &Disk) -> bool {
+        if disk.id.is_some() { disk.id == self.id } else { disk.folder == self.folder }
+    }
+}
+
+impl NodeRecord {
+    pub(crate) fn checks_uploads(&self) -> bool {
+        self.labels.contains_key(UPLOAD_CHECK_LABEL)
+    }
+}

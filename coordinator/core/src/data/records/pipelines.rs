@@ -1,6 +1,6 @@
 //! Pipelines installed from packages.
 
-use crate::state::{
+use crate::data::encoding::{
     key_encoding,
     tables::{is_default, table},
 };

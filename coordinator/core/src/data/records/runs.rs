@@ -1,8 +1,11 @@
 //! Tables for runs and their queues.
 
-use crate::state::{
-    key_encoding,
-    tables::{is_default, table},
+use crate::data::{
+    encoding::{
+        key_encoding,
+        tables::{is_default, table},
+    },
+    records::place::Place,
 };
 use microtome_proto::{
     BatchId, Generation, MaterialId, NodeId, PipelineId, RunId, Timestamp,
@@ -261,12 +264,14 @@ table!(
     second_site: Partly("an unfinished one begins again"),
     erasure: Partly("a TES task stays, and so do the figures of a published output"),
 );
+
 table!(
     /// The provenance of each run, as of its latest attempt.
     RunProvenances, b'#', RunId => Provenance, |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes)),
     deleted_with: Nothing("it stays with its run"),
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: Yes,
 );
+
 table!(
     /// Index: runs waiting for a node, by descending priority and then oldest first.
     WaitingRuns, b'w', (i8, RunId) => (),
@@ -277,11 +282,13 @@ table!(
     },
     index_of: Runs,
 );
+
 table!(
     /// Index: unfinished runs that are neither queued nor on a node, because they were paused while waiting, or split.
     SuspendedRuns, b'h', RunId => (), |id| key_encoding::run(id), |bytes| key_encoding::exact(key_encoding::take_run(bytes)),
     index_of: Runs,
 );
+
 table!(
     /// Index: runs assigned to a node, including paused ones, with their attempts.
     RunsOnNode, b'x', (NodeId, RunId) => Generation,
@@ -295,3 +302,22 @@ table!(
 
 /// Number of interrupted attempts after which a run fails, since it may be what crashes its nodes.
 pub(crate) const ATTEMPTS_MAX: u32 = 10;
+
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(rename_all = "snake_case")]
+pub enum Derivation {
+    /// An upload, a published result, or that of a run without inputs.
+    Independent,
+    ResultOf(RunId),
+    /// A result that was recovered without its run.
+    Unknown,
+}
+
+table!(
+    /// Where the inputs of runs were when they were deleted. That still decides who reads a held result.
+    DeletedInputs, b'J', MaterialId => (Place, Derivation),
+    |id| key_encoding::material(id),
+    |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
+    deleted_with: Nothing("held results need it after their input has gone"),
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
+);

@@ -1,6 +1,6 @@
 //! The tables of unfinished multipart uploads and of folder markers.
 
-use crate::state::{key_encoding, tables::table};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{
     NodeId, ShareId, Timestamp,
     internal::{S3File, S3Part},

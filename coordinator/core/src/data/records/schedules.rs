@@ -1,10 +1,12 @@
 //! Tables for schedules and their triggers.
 
-use crate::state::{
+use crate::data::encoding::{
     key_encoding,
     tables::{is_default, table},
 };
-use microtome_proto::{BatchId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner, token::Parent};
+use microtome_proto::{
+    BatchId, MaterialId, ScheduleId, Timestamp, batch::CreateSchedule, material::Owner, token::Parent,
+};
 use serde::{Deserialize, Serialize};
 use std::ops::Not;
 use unicode_normalization::UnicodeNormalization as _;
@@ -77,7 +79,7 @@ impl ScheduleRecord {
         batch.space.iter().chain(batch.to.iter().map(|to| &to.space))
     }
 
-    pub(super) fn covers_key(&self, key: Option<&str>) -> bool {
+    pub(crate) fn covers_key(&self, key: Option<&str>) -> bool {
         let batch = &self.definition.batch;
         let key: String = key.unwrap_or_default().nfc().collect();
         let prefix: String = batch.prefix.nfc().collect();
@@ -93,6 +95,7 @@ impl ScheduleRecord {
         }
     }
 }
+
 table!(
     /// All schedules, oldest first.
     Schedules, b'F', ScheduleId => ScheduleRecord,
@@ -100,6 +103,7 @@ table!(
     deleted_with: Schedule,
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Index: enabled schedules by due time.
     DueSchedules, b'f', (Timestamp, ScheduleId) => (),
@@ -110,6 +114,7 @@ table!(
     },
     index_of: Schedules,
 );
+
 table!(
     /// Index: event-triggered schedules by trigger.
     TriggeredSchedules, b'l', (String, ScheduleId) => (),
@@ -120,3 +125,24 @@ table!(
     },
     index_of: Schedules,
 );
+
+table!(
+    /// The files that a schedule can no longer find in its space.
+    OwedArrivals, 0x85, (ScheduleId, MaterialId) => (),
+    |key| [key_encoding::numbered(key.0.as_str()), key_encoding::material(&key.1)].concat(),
+    |bytes| {
+        let (schedule, rest) = key_encoding::take_id(bytes)?;
+        Some((schedule, key_encoding::exact(key_encoding::take_material(rest))?))
+    },
+    deleted_with: Schedule,
+    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
+);
+
+/// What an occurrence has found out about the files that were owed.
+#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct HandledArrivals {
+    /// Analysed or deleted.
+    pub done: Vec<MaterialId>,
+    /// Out of the schedule's reach.
+    pub skipped: Vec<MaterialId>,
+}

@@ -1,8 +1,8 @@
 //! The table of shares.
 
-use crate::{
-    accounts::records::StoredPasswordHash,
-    state::tables::{is_default, table},
+use crate::data::{
+    encoding::tables::{is_default, table},
+    records::accounts::StoredPasswordHash,
 };
 use microtome_proto::{
     MaterialId, ShareId, Timestamp, UserId,

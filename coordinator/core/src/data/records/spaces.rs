@@ -1,19 +1,13 @@
-//! Tables for spaces and their files.
+//! Spaces and their settings.
 
-use crate::materials::records::Materials;
-use crate::{
-    nodes::records::TotalsRecord,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        tables::{is_default, table},
-    },
+use crate::data::encoding::{
+    key_encoding,
+    tables::{is_default, table},
 };
-use microtome_proto::space::PeriodsSetAt;
 use microtome_proto::{
-    CaseId, MaterialId, Timestamp,
+    CaseId, Timestamp,
     material::{Owner, StorageOptions},
-    space::{PUBLIC, SpaceSettings, Visibility},
+    space::{PUBLIC, PeriodsSetAt, SpaceSettings, Visibility},
 };
 use serde::{Deserialize, Serialize};
 use std::fmt;
@@ -82,65 +76,19 @@ impl fmt::Display for CaseOrSpace {
 }
 
 table!(
-    /// Spaces by name, from their [first use](super::first_use) until they are removed.
+    /// Spaces by name, from their [first use](crate::laboratory::listing::first_use_of_space) until they are removed.
     Spaces, b'P', String => SpaceRecord,
     |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     deleted_with: Space,
     events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
 );
+
 table!(
     /// Index: spaces by the former URLs of their files.
     FormerAddresses, b'v', String => String,
     |address| address.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
     index_of: Spaces,
 );
-table!(
-    /// Totals by space, configured or not, excluding deleted materials.
-    SpaceTotals, b'p', String => TotalsRecord,
-    |name| name.as_bytes().to_vec(), |bytes| String::from_utf8(bytes.to_vec()).ok(),
-    index_of: Materials,
-);
-table!(
-    /// Totals by space and owner.
-    OwnerTotals, b'W', (String, String) => TotalsRecord,
-    |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
-    index_of: Materials,
-);
-table!(
-    /// Index: the materials in a space, the newest first.
-    MaterialsBySpace, b'I', (String, u64) => MaterialId,
-    |key| [key_encoding::text(&key.0), key_encoding::newest_first(key.1)].concat(),
-    |bytes| {
-        let (space, rest) = key_encoding::take_text(bytes)?;
-        Some((space, key_encoding::decode_newest_first(rest)?))
-    },
-    index_of: Materials,
-);
-table!(
-    /// The current material for each space and key.
-    FilesByKey, b'K', (String, String) => MaterialId, |key| key_encoding::texts(&key.0, &key.1), |bytes| key_encoding::take_texts(bytes),
-    index_of: Materials,
-);
-table!(
-    /// Index for deduplication: verified materials by space (empty for none) and hash.
-    MaterialsByHash, b'H', (String, String, MaterialId) => (),
-    |key| [key_encoding::texts(&key.0, &key.1), key_encoding::material(&key.2)].concat(),
-    |bytes| {
-        let (space, rest) = key_encoding::take_text(bytes)?;
-        let (hash, rest) = key_encoding::take_text(rest)?;
-        Some((space, hash, key_encoding::exact(key_encoding::take_material(rest))?))
-    },
-    index_of: Materials,
-);
-
-/// Returns a space's settings, or the defaults if it was never configured.
-///
-/// # Errors
-/// Fails if the state cannot be read.
-pub fn space_or_default(view: &dyn StateReader, name: &str) -> Result<SpaceRecord, StateError> {
-    let described = view.get_record::<Spaces>(&name.to_owned())?;
-    Ok(described.unwrap_or_else(|| default_space(name)))
-}
 
 /// Returns the settings of a space that was never configured.
 pub fn default_space(name: &str) -> SpaceRecord {

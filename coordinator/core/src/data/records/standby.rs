@@ -1,12 +1,10 @@
 //! A cluster's role towards another one, and what it remembers after taking over.
 
-use super::pages::{Counters, Position};
-use crate::{
-    cluster::records::MetaRecord,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        tables::table,
-        transaction::StateTransaction,
+use crate::data::{
+    encoding::tables::table,
+    records::{
+        cluster::MetaRecord,
+        mirror_pages::{Counters, Position},
     },
 };
 use microtome_proto::{ClusterId, Timestamp, standby::OwnContents};
@@ -61,18 +59,17 @@ table!(
     erasure: No("the hand-over needs it, so the receipt names it"),
 );
 
-pub fn role(view: &dyn StateReader) -> Result<Option<RoleRecord>, StateError> {
-    view.get_record::<SiteRole>(&())
-}
-
-pub fn is_standby(view: &dyn StateReader) -> Result<bool, StateError> {
-    Ok(role(view)?.is_some_and(|role| role.is_standby()))
-}
-
-pub(crate) fn end_role(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
-    txn.remove::<SiteRole>(&());
-    for key in txn.scan_keys::<CommonRecords>(&[], None).collect::<Result<Vec<_>, _>>()? {
-        txn.remove::<CommonRecords>(&key);
-    }
-    Ok(())
+/// What a page says about the cluster that it comes from.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
+pub struct PageHeader {
+    /// The version of the portable forms.
+    pub protocol: u32,
+    pub cluster: Option<ClusterId>,
+    pub at: Timestamp,
+    pub role: Option<RoleRecord>,
+    pub awaits_review: bool,
+    /// Whether it lacks a change that the reader has heard of.
+    pub has_gone_back: bool,
+    pub revoked_before: Option<Timestamp>,
+    pub counters: Counters,
 }

@@ -1,6 +1,6 @@
 //! Tables for the webhooks of spaces and their queues.
 
-use crate::state::{
+use crate::data::encoding::{
     key_encoding,
     tables::{is_default, table},
 };
@@ -46,7 +46,7 @@ pub struct Losses {
 }
 
 impl QueueRecord {
-    pub(super) fn count_losses(&mut self, at: Timestamp, count: u64) {
+    pub(crate) fn count_losses(&mut self, at: Timestamp, count: u64) {
         if count > 0 {
             let earlier = self.losses.map_or(0, |losses| losses.count);
             self.losses = Some(Losses { count: earlier + count, last_at: at });

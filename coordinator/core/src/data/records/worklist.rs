@@ -1,6 +1,6 @@
 //! Tables for notes, notices and seen slides.
 
-use crate::state::{key_encoding, tables::table};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{CaseId, MaterialId, Timestamp, UserId};
 use serde::{Deserialize, Serialize};
 

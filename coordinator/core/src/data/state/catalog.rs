@@ -1,9 +1,9 @@
 //! The list of all tables. A table that is missing here, shares its tag or gives an empty reason does not compile.
 
-use super::{participation::Participation, reader::Table};
-
-#[diagnostic::on_unimplemented(message = "add `{Self}` to the list in state/catalog.rs")]
-pub trait InCatalog {}
+use crate::data::encoding::{
+    participation::Participation,
+    stored_records::{InCatalog, Table},
+};
 
 /// What `table!` says about a table.
 #[derive(Debug, Clone, Copy)]
@@ -16,7 +16,7 @@ pub struct DeclaredTable {
 
 macro_rules! catalog {
     ($($($module:ident)::+ { $($name:ident),+ })+) => {
-        $(pub(crate) use crate::$($module::)+{$($name),+};)+
+        $(pub(crate) use crate::data::records::$($module::)+{$($name),+};)+
         $($(impl InCatalog for $name {})+)+
 
         pub const TABLES: &[DeclaredTable] = &[$($(DeclaredTable {
@@ -29,56 +29,46 @@ macro_rules! catalog {
 }
 
 catalog! {
-    accounts::case_numbers { CasesByNumber }
-    accounts::records { Users, UsersByName, Sessions, SessionsOfUser, SessionsByExpiry, Teams, TeamsOfUser, Cases,
-        CasesOfTeam, DeletedCases, MaterialsByCase, Revoked, UsersByOwner, UsersByEmail, Invitations, CaseReaders }
-    admission::records { NodeCredentials, SeenKeyPairs, AdmissionKeys }
-    alerts::activity { Activity }
-    background::records { JobRecords }
-    alerts::records { ActiveAlerts, DiskHistory, CurrentSecret }
-    annotations::records { Annotations, AnnotationHistory, AnnotationsById, AnnotationTotals, AnnotationsToDelete }
-    archive::health { ArchiveHealth, DamagedCopies }
-    archive::tasks { ArchiveTasks }
-    arrivals::records { Departures, FormerIds, UnsettledUploads, SlideParts, InheritedAliases, InheritedIdentities }
-    attributes::records { PlaceColumns, EarlierValues }
-    audit::records { Audit, AuditChain, AuditFiles, AuditNames, Submitters, UnfinishedFolders }
-    batches::backlog { BacklogPages, BatchesWithBacklog }
-    batches::records { Batches, RunsByBatch, RunsByDedupKey }
-    cluster::create_or_restore { Founding }
-    cluster::records { Meta }
-    deletions::giving_way { KeptOnNode, KeptBytes }
-    deletions::records { Deletions, KeptCases, KeptCasesByEnd, KeptFiles, KeptIds,
-        KeptTotals, KeptInPlace }
-    holds::records { PlaceHolds, SpreadingHolds, ClaimedFiles }
-    idempotency { Requests, RecentRequests }
-    intake::records { IntakeRules, PendingIntake, Announcements, AnnouncedBarcodes, AwaitedKeys }
-    listing::records { InScope }
-    materials::records { Materials, MaterialsByAge, PendingConcatenations, PendingInspections, MaterialsBySeries }
-    materials::tombstones { DeletedMaterials, DeletedByAge }
-    nodes::records { Nodes, Instances, NodeTotals }
-    notifications { Notifications }
-    pipelines::records { Pipelines, RemovedVersions }
-    recovery::described_cases { CasesToDescribe }
-    recovery::descriptions { OutdatedDescriptions }
-    recovery::records { ChangedSinceBackup }
-    replicas::records { ReplicasByNode, IncomingReplicas, ReplicasToDelete, DamagedReplicas, NotFullyReplicated }
-    results::sources { DeletedInputs }
-    retention::records { MaterialsByExpiry }
-    retention::place_periods { ExpiringWithPlace, EndsWithPlace, ChangedPeriods }
-    runs::records { Runs, RunProvenances, WaitingRuns, SuspendedRuns, RunsOnNode }
-    s3::records { MultipartUploads, MultipartParts, FolderMarkers }
-    schedules::owed { OwedArrivals }
-    schedules::records { Schedules, DueSchedules, TriggeredSchedules }
-    second_copies::records { AwaitedCopies, SingleCopies }
-    second_sites::conflicts { Conflicts }
-    second_sites::records { Sites, Ties }
-    shares::records { Shares }
-    sources::records { Sources, SourceFiles, SourceChecks, TotalsOfSources, SourceSamples, ScanNotes, SourceQuestions }
-    spaces::records { Spaces, FormerAddresses, SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash
+    accounts { Users, UsersByName, Sessions, SessionsOfUser, SessionsByExpiry, Teams, TeamsOfUser, Revoked,
+        UsersByOwner, UsersByEmail, Invitations }
+    admission { NodeCredentials, SeenKeyPairs, AdmissionKeys }
+    alerts { ActiveAlerts, DiskHistory, CurrentSecret, Activity }
+    annotations { Annotations, AnnotationHistory, AnnotationsById, AnnotationTotals, AnnotationsToDelete }
+    archives { ArchiveHealth, DamagedCopies, ArchiveTasks }
+    arrivals { Departures, FormerIds, UnsettledUploads, SlideParts, InheritedAliases, InheritedIdentities }
+    attributes { PlaceColumns, EarlierValues }
+    audit { Audit, AuditChain, AuditFiles, AuditNames, Submitters, UnfinishedFolders }
+    background { JobRecords }
+    batches { BacklogPages, BatchesWithBacklog, Batches, RunsByBatch, RunsByDedupKey }
+    cases { CasesByNumber, Cases, CasesOfTeam, DeletedCases, MaterialsByCase, CaseReaders }
+    cluster { Meta, Founding }
+    deletions { KeptOnNode, KeptBytes, Deletions, KeptCases, KeptCasesByEnd, KeptFiles, KeptIds, KeptTotals, KeptInPlace
         }
-    spaces::webhooks::records { SpaceWebhooks, WebhookQueues, SpaceMessages }
-    standby::records { SiteRole, CommonRecords }
-    worklist::records { Notes, Notices, SlideReaders }
+    holds { PlaceHolds, SpreadingHolds, ClaimedFiles }
+    intake { IntakeRules, PendingIntake, Announcements, AnnouncedBarcodes, AwaitedKeys }
+    listing { InScope }
+    materials { Materials, MaterialsByAge, PendingConcatenations, PendingInspections, MaterialsBySeries }
+    materials::replicas { ReplicasByNode, IncomingReplicas, ReplicasToDelete, DamagedReplicas, NotFullyReplicated,
+        NodeTotals }
+    nodes { Nodes, Instances }
+    notifications { Notifications }
+    pipelines { Pipelines, RemovedVersions }
+    recovery { CasesToDescribe, ChangedSinceBackup, OutdatedDescriptions }
+    requests { Requests, RecentRequests }
+    retention { ExpiringWithPlace, EndsWithPlace, ChangedPeriods, MaterialsByExpiry }
+    runs { DeletedInputs, Runs, RunProvenances, WaitingRuns, SuspendedRuns, RunsOnNode }
+    s3 { MultipartUploads, MultipartParts, FolderMarkers }
+    schedules { OwedArrivals, Schedules, DueSchedules, TriggeredSchedules }
+    second_copies { AwaitedCopies, SingleCopies }
+    second_sites { Conflicts, Sites, Ties }
+    shares { Shares }
+    sources { Sources, SourceFiles, SourceChecks, TotalsOfSources, SourceSamples, ScanNotes, SourceQuestions }
+    space_files { SpaceTotals, OwnerTotals, MaterialsBySpace, FilesByKey, MaterialsByHash }
+    spaces { Spaces, FormerAddresses }
+    standby { SiteRole, CommonRecords }
+    tombstones { DeletedMaterials, DeletedByAge }
+    webhooks { SpaceWebhooks, WebhookQueues, SpaceMessages }
+    worklist { Notes, Notices, SlideReaders }
 }
 
 const _: () = {
@@ -95,7 +85,7 @@ const _: () = {
 #[cfg(test)]
 mod tests {
     use super::TABLES;
-    use crate::search::index::SOURCE_TABLES;
+    use crate::laboratory::search::index::SOURCE_TABLES;
 
     #[test]
     fn search_follows_the_tables_that_say_so() {

@@ -1,8 +1,8 @@
 //! Updates indexes from the entries of a record before and after a change.
 
-use super::{
-    reader::{StateError, Table, stored_key, stored_record},
-    transaction::StateTransaction,
+use crate::data::{
+    encoding::stored_records::{StateError, Table, stored_key, stored_record},
+    state::transaction::StateTransaction,
 };
 use std::collections::BTreeMap;
 

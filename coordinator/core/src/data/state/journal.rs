@@ -2,21 +2,14 @@
 //!
 //! It is kept in memory and is no part of the state. A reader whose position it does not cover reads everything.
 
-use super::reader::{Table as _, decode_record, stored_key};
-use crate::{materials::records::Materials, spaces::records::FilesByKey};
-use serde::{Deserialize, Serialize};
+use crate::data::{
+    encoding::stored_records::{Table as _, decode_record, stored_key},
+    records::{materials::Materials, mirror_pages::JournalPosition, space_files::FilesByKey},
+};
 use std::collections::{BTreeMap, BTreeSet};
 
 /// Beyond this many keys the older half is forgotten.
 const KEYS_MAX: usize = 200_000;
-
-/// The default is covered by no journal.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct JournalPosition {
-    /// Tells journals apart.
-    epoch: u64,
-    pub(crate) number: u64,
-}
 
 #[derive(Debug)]
 pub struct Journal {

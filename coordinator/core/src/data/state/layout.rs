@@ -1,13 +1,10 @@
 //! Groups the nodes into zones, machines and disks.
 
-use crate::{
-    materials::records::MaterialRecord,
-    nodes::records::NodeRecord,
-    placement::rule::{Site, Spread},
-};
+use crate::data::records::{materials::MaterialRecord, nodes::NodeRecord};
 use microtome_proto::{
     NodeId,
     node::{FILE_SYSTEM_LABEL, Lifecycle, MACHINE_LABEL, Scheduling},
+    placement::FailureDomain,
 };
 use std::{
     borrow::Cow,
@@ -102,5 +99,40 @@ impl DomainNumbers {
     fn get(&mut self, name: Option<&String>, if_new: usize) -> Option<usize> {
         let name = Some(name?.trim()).filter(|name| !name.is_empty())?;
         Some(*self.0.entry(name.to_lowercase()).or_insert(if_new))
+    }
+}
+
+/// The failure domains of a replica. Equal numbers mean the same zone, machine or disk.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(crate) struct Site {
+    pub(crate) zone: usize,
+    pub(crate) machine: usize,
+    pub(crate) disk: usize,
+}
+
+/// The number of different nodes, zones and machines that have a replica.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) struct Spread {
+    pub(crate) replicas: usize,
+    pub(crate) zones: usize,
+    pub(crate) machines: usize,
+}
+
+impl Spread {
+    /// Ignores what this many replicas cannot reach.
+    pub(crate) fn up_to(self, replicas: usize) -> Self {
+        Self {
+            replicas: self.replicas.min(replicas),
+            zones: self.zones.min(replicas),
+            machines: self.machines.min(replicas),
+        }
+    }
+
+    pub(crate) fn in_domain(self, domain: FailureDomain) -> usize {
+        match domain {
+            FailureDomain::Zone => self.zones,
+            FailureDomain::Machine => self.machines,
+            FailureDomain::Node => self.replicas,
+        }
     }
 }

@@ -3,8 +3,9 @@
 pub mod catalog;
 pub mod index_updates;
 pub mod journal;
-pub mod key_encoding;
-pub mod participation;
+pub(crate) mod layout;
+pub mod node_directory;
+pub mod pagination;
 pub mod reader;
-pub mod tables;
+pub(crate) mod since;
 pub mod transaction;

@@ -1,9 +1,15 @@
 //! All nodes' records, decoded. Each upload and each planning round needs them, so the store keeps them in this form.
 
-use super::records::{NodeRecord, NodeTotals, Nodes, TotalsRecord};
-use crate::{
-    placement::layout::Layout,
-    state::reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
+use crate::data::{
+    encoding::stored_records::{StateError, Table as _, decode_record},
+    records::{
+        materials::replicas::{NodeTotals, TotalsRecord},
+        nodes::{NodeRecord, Nodes},
+    },
+    state::{
+        layout::Layout,
+        reader::{StateReader, TableReader as _},
+    },
 };
 use microtome_proto::NodeId;
 use std::{iter::Peekable, sync::Arc};

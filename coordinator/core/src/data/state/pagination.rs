@@ -1,6 +1,9 @@
 //! Pagination over any table.
 
-use crate::state::reader::{StateError, StateReader, Table, TableReader as _};
+use crate::data::{
+    encoding::stored_records::{StateError, Table},
+    state::reader::{StateReader, TableReader as _},
+};
 use microtome_proto::{
     Code, Problem,
     limits::{PAGE_ITEMS_DEFAULT, PAGE_ITEMS_MAX},
@@ -22,7 +25,7 @@ pub enum PresentError {
 pub(crate) type Entries<T> = (Vec<(<T as Table>::Key, <T as Table>::Record)>, Option<String>);
 
 /// Maximum number of entries scanned per page. If few are visible to the caller, a page can be short and still have a
-/// successor. Callers who see few entries normally use the index, see [`super::views`].
+/// successor. Callers who see few entries normally use the index, see [`crate::answers::scopes`].
 pub(crate) const SCANNED_MAX: usize = 2_000;
 
 /// Returns a page of a table in key order.

@@ -1,10 +1,10 @@
 //! An overlay of uncommitted changes. `apply` reads its own writes and never modifies the base state.
 
-use super::reader::{
-    ScanEntry, StateChange, StateError, StateReader, Table, TableReader as _, has_prefix, scan_start, stored_key,
-    stored_record,
+use crate::data::{
+    encoding::stored_records::{StateError, Table, stored_key, stored_record},
+    records::cluster::{Meta, MetaRecord},
+    state::reader::{ScanEntry, StateChange, StateReader, TableReader as _, has_prefix, scan_start},
 };
-use crate::cluster::records::{Meta, MetaRecord};
 use std::{
     cell::OnceCell,
     cmp::Ordering,
@@ -164,7 +164,7 @@ impl Iterator for MergedScan<'_> {
 mod tests {
     #![allow(clippy::unwrap_used, clippy::expect_used, clippy::panic)]
     use super::*;
-    use crate::state::reader::MemoryState;
+    use crate::data::state::reader::MemoryState;
     use proptest::prelude::*;
 
     #[test]

@@ -1,13 +1,14 @@
 //! Removes the annotations of deleted materials in small steps, so that other commands are not delayed.
 
-use super::records::{AnnotationHistory, AnnotationTotals, Annotations, AnnotationsById, AnnotationsToDelete};
-use crate::{
-    apply_error::ApplyResult,
-    command::Command,
-    outcome::Outcome,
-    state::{
+use crate::data::{
+    commands::{apply_error::ApplyResult, command::Command, outcome::Outcome},
+    encoding::{
         key_encoding,
-        reader::{StateError, StateReader, Table, TableReader as _},
+        stored_records::{StateError, Table},
+    },
+    records::annotations::{AnnotationHistory, AnnotationTotals, Annotations, AnnotationsById, AnnotationsToDelete},
+    state::{
+        reader::{StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };

@@ -1,9 +1,12 @@
 //! Lists the changes of a material's annotations.
 
-use super::records::{AnnotationRecord, AnnotationTotals, Annotations, AnnotationsById};
-use crate::state::{
-    key_encoding,
-    reader::{StateError, StateReader, Table, TableReader as _},
+use crate::data::{
+    encoding::{
+        key_encoding,
+        stored_records::{StateError, Table},
+    },
+    records::annotations::{AnnotationRecord, AnnotationTotals, Annotations, AnnotationsById},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{
     MaterialId,

@@ -1,20 +1,17 @@
 //! Passes the annotations, notes and links of a predecessor on to the complete slide.
 
 use crate::{
-    annotations::{
-        records::AnnotationTotals,
-        rescale::{self, Scale},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            annotations::AnnotationTotals,
+            materials::lineage::{Lineage, Scale},
+            shares::Shares,
+            worklist::{Notes, Topic},
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    materials::lineage::Lineage,
-    shares::records::Shares,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
-    worklist::{
-        self,
-        records::{Notes, Topic},
-    },
+    laboratory::{annotations::rescale, notes},
 };
 use microtome_proto::{MaterialId, share::ShareTarget};
 use std::slice;
@@ -26,12 +23,12 @@ pub(crate) fn hand_over_work(
     scale: Scale,
 ) -> Result<(), StateError> {
     rescale::copy_all(txn, from, to, scale)?;
-    worklist::apply::copy_notes(txn, from, to)?;
+    notes::copy_notes(txn, from, to)?;
     move_links(txn, slice::from_ref(from), to)
 }
 
 /// Adds the scale of the latest completion to those of all predecessors.
-pub(super) fn record_scale(lineage: &mut Lineage, scale: Scale) {
+pub(crate) fn record_scale(lineage: &mut Lineage, scale: Scale) {
     lineage.scales.retain(|id, _| lineage.predecessors.contains(id));
     if scale.from != scale.to {
         for id in &lineage.predecessors {

@@ -1,13 +1,12 @@
 //! Reads and changes stored metadata, in which attached entries carry a [mark](ATTACHED_MARK).
 
+use crate::data::records::attributes::Metadata;
 use microtome_proto::{
     attributes::{ATTACHED_MARK, comparable, is_protected},
     calibration::{is_pixel_size, parse_pixel_size},
     limits::{METADATA_ENTRIES_MAX, METADATA_LEN_MAX},
 };
 use std::collections::{BTreeMap, BTreeSet};
-
-pub(crate) type Metadata = BTreeMap<String, String>;
 
 pub(crate) fn is_attached(stored_name: &str) -> bool {
     stored_name.starts_with(ATTACHED_MARK)

@@ -1,12 +1,8 @@
-//! Changes a file's attributes after its upload, and says [who sees them](visibility).
-//!
-//! Values are stored as the text that was typed. What that text means is [described](records::PlaceColumns) once for a place.
+//! A file's attributes: how they are stored, how they are read, and [who sees them](visibility).
 
-pub mod apply;
-pub mod corrections;
-pub mod describing;
+pub(crate) mod columns;
+pub(crate) mod earlier_values;
 pub mod entries;
-pub mod records;
-mod survey;
-pub mod undo;
+pub(crate) mod survey;
+pub(crate) mod values;
 pub mod visibility;

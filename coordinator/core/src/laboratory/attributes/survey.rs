@@ -1,6 +1,6 @@
 //! Finds a column's type and its marks for missing values, from all its values in a place.
 
-use crate::selection::values::number;
+use super::values::number;
 use microtome_proto::{
     columns::{ColumnDescription, MARKS_OF_PROGRAMS, ValueType, is_score, is_sure_mark, moment, quantity},
     limits::COLUMN_MARKS_MAX,
@@ -33,7 +33,7 @@ const SURE_TRUTH_WORDS: [&str; 6] = ["true", "false", "wahr", "falsch", "vrai", 
 
 /// What a person should know about a description.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Doubt {
+pub(crate) enum Doubt {
     /// It is text, although most values have the type.
     Mixed(ValueType, String),
     /// It is text, because these two would be the same number.
@@ -45,7 +45,7 @@ pub(super) enum Doubt {
 }
 
 /// Each different text with the number of its files.
-pub(super) type Counts<'a> = BTreeMap<&'a str, usize>;
+pub(crate) type Counts<'a> = BTreeMap<&'a str, usize>;
 
 fn has(texts: &[impl AsRef<str>], text: &str) -> bool {
     texts.iter().any(|own| own.as_ref().eq_ignore_ascii_case(text))
@@ -64,7 +64,7 @@ fn type_of(text: &str) -> ValueType {
 }
 
 /// Brings a description up to date. What a person has chosen stays, and so do its marks.
-pub(super) fn describe(column: &mut ColumnDescription, mut counts: Counts<'_>) -> Vec<Doubt> {
+pub(crate) fn describe(column: &mut ColumnDescription, mut counts: Counts<'_>) -> Vec<Doubt> {
     let has_scores = counts.keys().any(|text| is_score(text));
     take_marks(column, &mut counts, &|text| is_sure_mark(text, has_scores));
     let is_loose = |text: &str| has(&LOOSE_MARKS, text);

@@ -1,9 +1,9 @@
 //! Which of a file's attributes a caller gets. Reading the file gives none: it makes no difference how they arrived.
 
-use super::entries::{Metadata, is_attached, shown_name};
+use super::entries::{is_attached, shown_name};
 use crate::{
-    access::{Action, Resource, Subject},
-    state::reader::{StateError, StateReader},
+    data::{encoding::stored_records::StateError, records::attributes::Metadata, state::reader::StateReader},
+    people::access::{Action, Resource, Subject},
 };
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

@@ -1,27 +1,27 @@
-//! Creates, updates and deletes cases.
+//! Creates and updates cases.
 
-use super::{
-    case_numbers,
-    commands::{CaseChanges, NewCase},
-    preconditions::{self, check_text},
-    records::{CaseReaders, CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
-};
+use super::numbers;
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_counter,
-    holds::places::end_with_place,
-    idempotency::{RequestRecord, Requests, key_reused, previous_request},
-    materials::records::Materials,
-    old_data::since,
-    outcome::Outcome,
-    retention::place_periods,
-    spaces::records::CaseOrSpace,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            accounts::{CaseChanges, NewCase},
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cases::{CaseReaders, CaseRecord, Cases, CasesOfTeam, DeletedCases, MaterialsByCase},
+            requests::{RequestRecord, Requests},
+            spaces::CaseOrSpace,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    worklist::{self, records::Topic},
+    laboratory::periods,
+    people::accounts::preconditions::{self, check_text},
+    storage::{
+        cluster::id_allocation::next_counter,
+        idempotency::{key_reused, previous_request},
+    },
 };
 use microtome_proto::{
     CaseId, Code, Timestamp,
@@ -63,7 +63,7 @@ pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &New
         is_complete: false,
         priority: CasePriority::Routine,
     };
-    case_numbers::claim(txn, &case, Some(&record))?;
+    numbers::claim(txn, &case, Some(&record))?;
     txn.put::<Cases>(&case, &record)?;
     txn.put::<CasesOfTeam>(&(record.team, case.clone()), &())?;
     if let Some(request) = &params.request {
@@ -79,7 +79,7 @@ pub(crate) fn update(txn: &mut StateTransaction<'_>, at: Timestamp, changes: &Ca
     if let Some(name) = name {
         check_text("name", name)?;
         name.clone_into(&mut record.name);
-        case_numbers::claim(txn, case, Some(&record))?;
+        numbers::claim(txn, case, Some(&record))?;
     }
     if let Some(description) = description {
         check_description(description)?;
@@ -92,7 +92,7 @@ pub(crate) fn update(txn: &mut StateTransaction<'_>, at: Timestamp, changes: &Ca
         check_lifetime(*field)?;
     }
     let place = CaseOrSpace::Case(case.clone());
-    record.periods_set_at = place_periods::set_at(txn, at, &place, record.expires_in_s, record.idle_expires_in_s)?;
+    record.periods_set_at = periods::set_at(txn, at, &place, record.expires_in_s, record.idle_expires_in_s)?;
     txn.put::<Cases>(case, &record)?;
     Ok(Outcome::Case { case: case.clone() })
 }
@@ -133,29 +133,6 @@ pub(crate) fn mark_unread(txn: &mut StateTransaction<'_>, case: &CaseId) -> Resu
         txn.remove::<CaseReaders>(&key);
     }
     Ok(())
-}
-
-pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> ApplyResult {
-    let mut record = require_case(txn, case)?;
-    end_with_place(txn, at, &CaseOrSpace::Case(case.clone()))?;
-    for entry in txn.scan_records::<MaterialsByCase>(&key_encoding::numbered(case.as_str()), None) {
-        if let Some(reason) = txn.get_record::<Materials>(&entry?.1)?.and_then(|material| material.hold_reason(at)) {
-            return reject(Code::OnHold, format!("{case} cannot be deleted: {reason}"));
-        }
-    }
-    record.deleted_at = Some(at);
-    case_numbers::claim(txn, case, None)?;
-    crate::intake::announcements::forget(txn, &record.team, case)?;
-    worklist::apply::forget(txn, &Topic::Case(case.clone()))?;
-    txn.remove::<CasesOfTeam>(&(record.team.clone(), case.clone()));
-    if let Some(request) = record.request.take() {
-        txn.remove::<Requests>(&request);
-    }
-    txn.put::<Cases>(case, &record)?;
-    txn.put::<DeletedCases>(case, &())?;
-    mark_unread(txn, case)?;
-    remove_case_if_empty(txn, case)?;
-    Ok(Outcome::Done)
 }
 
 /// Removes the record of a deleted case once it has no materials.

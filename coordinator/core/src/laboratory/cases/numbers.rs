@@ -1,26 +1,17 @@
 //! Keeps the numbers of a team's cases apart. Those that an earlier version has let be equal stay.
 
-use super::records::{CaseRecord, Cases};
-use crate::{
-    apply_error::{ApplyError, reject},
-    old_data::since,
-    search::word_matching::case_key,
+use super::spelling::case_key;
+use crate::data::{
+    commands::apply_error::{ApplyError, reject},
+    encoding::{key_encoding, stored_records::StateError},
+    records::cases::{CaseRecord, Cases, CasesByNumber},
     state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        tables::table,
+        reader::{StateReader, TableReader as _},
+        since,
         transaction::StateTransaction,
     },
 };
 use microtome_proto::{CaseId, Code, TeamId, case_number::number_key};
-
-table!(
-    /// Index: cases by [`number_in_team`], deleted ones left out.
-    CasesByNumber, b'@', (String, CaseId) => (),
-    |key| key_encoding::texts(&key.0, key.1.as_str()),
-    |bytes| key_encoding::take_texts(bytes).and_then(|(number, id)| Some((number, id.parse().ok()?))),
-    index_of: Cases,
-);
 
 pub(crate) fn number_in_team(view: &dyn StateReader, team: &TeamId, number: &str) -> Result<String, StateError> {
     let key = if since::has_sure_intake(view)? { number_key(number) } else { case_key(number) };
@@ -52,7 +43,7 @@ pub fn case_with_number(view: &dyn StateReader, team: &TeamId, number: &str) -> 
 }
 
 /// Call this before the case is written. `None` deletes it.
-pub(super) fn claim(txn: &mut StateTransaction<'_>, id: &CaseId, case: Option<&CaseRecord>) -> Result<(), ApplyError> {
+pub(crate) fn claim(txn: &mut StateTransaction<'_>, id: &CaseId, case: Option<&CaseRecord>) -> Result<(), ApplyError> {
     let key_of = |case: &CaseRecord| number_in_team(txn, &case.team, &case.name);
     let old = txn.get_record::<Cases>(id)?.as_ref().map(key_of).transpose()?;
     let new = case.map(key_of).transpose()?;

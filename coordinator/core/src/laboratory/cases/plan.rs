@@ -1,14 +1,16 @@
 //! Deletes the materials of deleted cases, a limited number per round. The case record is removed with the last one.
 
-use super::records::{DeletedCases, MaterialsByCase};
 use crate::{
-    command::Command,
-    deletions::{commands::DeletionCommand, records::KeptCases},
-    plan_context::PlanContext,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    data::{
+        commands::{command::Command, deletions::DeletionCommand},
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cases::{DeletedCases, MaterialsByCase},
+            deletions::KeptCases,
+        },
+        state::reader::TableReader as _,
     },
+    storage::nodes::plan_context::PlanContext,
 };
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {

@@ -1,14 +1,16 @@
 //! Turns a case into its portable form and back, and writes cases that come from elsewhere.
 
-use crate::{
-    accounts::{
-        case_numbers::{CasesByNumber, number_in_team},
-        records::{CaseRecord, Cases, CasesOfTeam, DeletedCases, TeamRecord},
+use super::numbers::number_in_team;
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{
+        accounts::TeamRecord,
+        cases::{CaseRecord, Cases, CasesByNumber, CasesOfTeam, DeletedCases},
+        cluster::Meta,
+        requests::Requests,
     },
-    cluster::records::Meta,
-    idempotency::Requests,
     state::{
-        reader::{StateError, StateReader, TableReader as _},
+        reader::{StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };

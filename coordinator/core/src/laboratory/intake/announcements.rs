@@ -1,21 +1,25 @@
 //! Stores which slides will come for a case, and says which are still missing.
 
 use super::{
+    case_files::scans_of,
     numbers::runs::{split, without_separators},
-    records::{AnnouncedBarcodes, Announcements, AwaitedKeys, PendingIntake},
-    views::scans_of,
 };
 use crate::{
-    accounts::{cases::require_case, records::Cases},
-    apply_error::{ApplyError, reject},
-    cluster::id_allocation::next_counter,
-    intake::records::CaseRelation,
-    search::word_matching::case_key,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cases::Cases,
+            intake::{AnnouncedBarcodes, Announcements, AwaitedKeys, PendingIntake},
+            materials::intake::CaseRelation,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
+    laboratory::cases::{apply::require_case, spelling::case_key},
+    storage::cluster::id_allocation::next_counter,
 };
 use microtome_proto::{
     CaseId, Code, TeamId,
@@ -39,7 +43,7 @@ pub(crate) fn barcode_in_team(team: &TeamId, barcode: &str) -> (String, String) 
     (team.to_string(), case_key(barcode))
 }
 
-pub(super) fn store(txn: &mut StateTransaction<'_>, case: &CaseId, new: &Announcement) -> Result<(), ApplyError> {
+pub(crate) fn store(txn: &mut StateTransaction<'_>, case: &CaseId, new: &Announcement) -> Result<(), ApplyError> {
     let mut record = require_case(txn, case)?;
     let before = txn.get_record::<Announcements>(case)?;
     if before.as_ref() == Some(new) {

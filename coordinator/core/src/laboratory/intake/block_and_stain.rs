@@ -3,8 +3,11 @@
 //! Guests get the result although identifiers are hidden from them, and any piece of a file's name can be a patient's. So
 //! only common or announced stains are given, and only blocks that are too short to identify anybody.
 
-use super::{announcements::plain, numbers::Reading};
-use crate::intake::numbers::runs::stem;
+use super::{
+    announcements::plain,
+    numbers::{Reading, runs::stem},
+    rescans,
+};
 use microtome_proto::intake::IntakeSource;
 use std::{collections::BTreeMap, sync::LazyLock};
 
@@ -74,7 +77,7 @@ fn blank_patient_number(words: &mut [String]) {
 /// The most reliable reading comes first.
 pub(super) fn block(readings: &[Reading], words: &[String]) -> Option<String> {
     for Reading { number, .. } in readings {
-        let block = super::rescans::block_name(number.part.as_deref(), number.block.as_deref());
+        let block = rescans::block_name(number.part.as_deref(), number.block.as_deref());
         let letters = block.chars().filter(char::is_ascii_alphabetic).count();
         if (1..=3).contains(&block.len()) && block.is_ascii() && letters <= 1 {
             return Some(match (&number.part, &number.block) {
@@ -155,7 +158,7 @@ fn common_stain(text: &str) -> Option<String> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::intake::numbers::Fit;
+    use crate::laboratory::intake::numbers::Fit;
 
     fn label(name: &str, readings: &[Reading]) -> String {
         let words = name_words(name, "S26-01234");

@@ -2,25 +2,27 @@
 
 use super::{
     announcements::slide_key,
+    case_files::{case_of, files_of, scans_of},
     numbers::{Fit, Reading},
-    records::{Announcements, CaseRelation},
+    patients::Patient,
     rescans::GlassSlide,
     sources::{SlideReader, as_barcodes, statement},
-    views::{case_of, scans_of},
 };
 use crate::{
-    accounts::case_numbers::case_with_number,
-    cluster::records::Meta,
-    deletions::cases::kept_files,
-    intake::{patients::Patient, records::AwaitedKeys, views::files_of},
-    materials::records::{MaterialRecord, Materials},
-    old_data::since,
-    search::word_matching::case_key,
-    shares::file_tree::Found,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cluster::Meta,
+            intake::{Announcements, AwaitedKeys},
+            materials::{Found, MaterialRecord, Materials, intake::CaseRelation},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+        },
     },
+    laboratory::cases::{numbers::case_with_number, spelling::case_key},
+    storage::trash::kept_cases::kept_files,
 };
 use microtome_proto::{
     CaseId, MaterialId,

@@ -6,20 +6,20 @@ use super::{
     decision::decide,
     numbers::Reading,
     plan::{Rules, TEAM_IS_UNSURE, rule_for},
-    records::{CaseRelation, IntakeRules, PendingIntake},
     sources::{SlideReader, folder_of},
 };
 use crate::{
-    accounts::records::{CaseRecord, Cases, MaterialsByCase},
-    materials::{
-        pending_inspections::is_pending,
-        records::{MaterialRecord, Materials},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cases::{CaseRecord, Cases, MaterialsByCase},
+            intake::{IntakeRules, PendingIntake},
+            materials::{MaterialRecord, Materials, intake::CaseRelation},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    search::word_matching::case_key,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    laboratory::cases::spelling::case_key,
+    storage::materials::pending_inspections::is_pending,
 };
 use microtome_proto::{
     CaseId, MaterialId,

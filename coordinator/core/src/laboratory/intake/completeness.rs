@@ -1,27 +1,29 @@
 //! Tells the assignee and the information system when all slides of a case are there.
 
+use super::case_files::scans_of;
 use crate::{
-    accounts::records::{CaseRecord, Cases, TeamsOfUser, Users},
-    apply_error::ApplyError,
-    intake::{
-        records::{Announcements, IntakeRules, PendingIntake},
-        views::scans_of,
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{TeamsOfUser, Users},
+            cases::{CaseRecord, Cases},
+            intake::{Announcements, IntakeRules, PendingIntake},
+            materials::Found,
+            notifications::NotificationSubject,
+            worklist::{NoteContent, Topic},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    notifications::{self, NotificationSubject},
-    shares::file_tree::Found,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
-    worklist::{
-        self,
-        records::{NoteContent, Topic},
-    },
+    laboratory::{notes, notifications},
 };
 use microtome_proto::{CaseId, Timestamp, material::Content};
 use std::collections::BTreeSet;
 
-pub(super) fn tell_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> Result<(), ApplyError> {
+pub(crate) fn tell_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, case: &CaseId) -> Result<(), ApplyError> {
     let Some(record) =
         txn.get_record::<Cases>(case)?.filter(|record| !record.is_complete && record.deleted_at.is_none())
     else {
@@ -50,7 +52,7 @@ pub(super) fn tell_if_complete(txn: &mut StateTransaction<'_>, at: Timestamp, ca
             annotation: None,
             to: Some(user),
         };
-        worklist::apply::store_note(txn, at, Topic::Case(case.clone()), content)?;
+        notes::store_note(txn, at, Topic::Case(case.clone()), content)?;
     }
     recipients.sort();
     recipients.dedup();

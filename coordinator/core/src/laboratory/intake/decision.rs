@@ -6,9 +6,8 @@ use super::{
     sources::{SlideReader, statement},
 };
 use crate::{
-    accounts::case_numbers::{case_with_number, cases_with_number},
-    materials::records::MaterialRecord,
-    state::reader::{StateError, StateReader},
+    data::{encoding::stored_records::StateError, records::materials::MaterialRecord, state::reader::StateReader},
+    laboratory::cases::numbers::{case_with_number, cases_with_number},
 };
 
 /// Returns the reading by which the slide is filed, or why a person must decide.

@@ -1,15 +1,14 @@
 //! Finds the case or slide that an information system names. Only whole numbers and barcodes match.
 
+use super::{announcements::barcode_in_team, case_files::scans_of};
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::{
-        case_numbers::cases_with_number,
-        records::{Cases, Teams},
+    data::{
+        encoding::stored_records::StateError,
+        records::{accounts::Teams, cases::Cases, intake::AnnouncedBarcodes, materials::MaterialRecord},
+        state::reader::{StateReader, TableReader as _},
     },
-    intake::{announcements::barcode_in_team, records::AnnouncedBarcodes, views::scans_of},
-    materials::records::MaterialRecord,
-    search::word_matching::case_key,
-    state::reader::{StateError, StateReader, TableReader as _},
+    laboratory::cases::{numbers::cases_with_number, spelling::case_key},
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{
     CaseId, MaterialId,

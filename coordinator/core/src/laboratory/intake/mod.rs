@@ -2,19 +2,16 @@
 //! version may read them differently.
 
 pub mod announcements;
-pub mod apply;
 mod block_and_stain;
 pub mod case_check;
-pub mod commands;
+pub mod case_files;
 pub(crate) mod completeness;
 pub mod decision;
-pub mod evidence;
+pub(crate) mod index;
 pub mod lookup;
 pub mod numbers;
 mod patients;
 pub mod plan;
-pub mod preview;
-pub mod records;
+pub mod progress;
 mod rescans;
 pub mod sources;
-pub mod views;

@@ -3,32 +3,29 @@
 use super::{
     announcements,
     case_check::CaseCheck,
-    commands::{Filing, IntakeCommand},
+    case_files::{case_of, is_waiting_list, rules},
     decision::decide,
     numbers::{Fit, Reading},
-    records::PendingIntake,
     sources::SlideReader,
-    views::{case_of, is_waiting_list, rules},
 };
 use crate::{
-    access::Subject,
-    accounts::{
-        case_numbers::case_with_number,
-        owners::user_of,
-        records::{Cases, TeamsOfUser},
+    data::{
+        commands::{
+            command::Command,
+            intake::{Filing, IntakeCommand},
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::TeamsOfUser,
+            cases::Cases,
+            intake::PendingIntake,
+            materials::{MaterialRecord, Materials, intake::CaseRelation, spec::MaterialSpec},
+            space_files::MaterialsByHash,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    arrivals::repeats::current_upload,
-    command::Command,
-    intake::records::CaseRelation,
-    materials::{
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
-    },
-    spaces::records::MaterialsByHash,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    laboratory::{arrivals::repeats::current_upload, cases::numbers::case_with_number},
+    people::{access::Subject, owners::user_of},
 };
 use microtome_proto::{
     MaterialId, TeamId,
@@ -46,7 +43,7 @@ pub(super) const TEAM_IS_UNSURE: &str = "its sender has several teams, and it is
 pub type Rules = BTreeMap<TeamId, IntakeRule>;
 
 /// Whether a rule takes what a sender puts into a space, or outside spaces.
-pub(super) fn covers(
+pub(crate) fn covers(
     view: &dyn StateReader,
     team: &TeamId,
     rule: &IntakeRule,

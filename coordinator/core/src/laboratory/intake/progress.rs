@@ -1,13 +1,15 @@
 //! Counts what is left to do in a case.
 
-use super::records::{NoteContent, Notes, Notices, SlideReaders, Topic};
-use crate::{
-    accounts::records::{CaseRecord, Cases},
-    annotations::records::{Annotations, AnnotationsById},
-    intake::{case_check::CaseCheck, completeness::count_arrived, sources::SlideReader, views::scans_of},
-    materials::records::MaterialRecord,
-    shares::file_tree::Found,
-    state::reader::{StateError, StateReader, TableReader as _},
+use super::{case_check::CaseCheck, case_files::scans_of, completeness::count_arrived, sources::SlideReader};
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{
+        annotations::{Annotations, AnnotationsById},
+        cases::{CaseRecord, Cases},
+        materials::{Found, MaterialRecord},
+        worklist::{NoteContent, Notes, Notices, SlideReaders, Topic},
+    },
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{CaseId, MaterialId, ShareId, material::Content, worklist::CaseProgress};
 use std::collections::{BTreeMap, BTreeSet};

@@ -5,7 +5,7 @@ use super::{
     numbers::runs::{groups, split, stem, without_separators},
     sources::{SlideReader, folder_of},
 };
-use crate::{materials::records::MaterialRecord, search::word_matching::case_key};
+use crate::{data::records::materials::MaterialRecord, laboratory::cases::spelling::case_key};
 use microtome_proto::{announcement::AnnouncedSlide, case_number::number_key, intake::IntakeSource};
 use std::collections::BTreeSet;
 

@@ -3,15 +3,20 @@
 use super::{
     announcements::{barcode_in_team, plain},
     numbers::{Fit, NumberReader, Reading, runs::stem},
-    records::{AnnouncedBarcodes, IntakeRules},
+    patients::Patient,
     rescans::name_without_scan,
 };
 use crate::{
-    accounts::records::Cases,
-    intake::{patients::Patient, records::Announcements},
-    materials::records::MaterialRecord,
-    search::word_matching::case_key,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::Cases,
+            intake::{AnnouncedBarcodes, Announcements, IntakeRules},
+            materials::MaterialRecord,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::cases::spelling::case_key,
 };
 use microtome_proto::{
     TeamId,
@@ -25,7 +30,7 @@ const NAME_AS_BARCODE_LEN_MIN: usize = 8;
 
 /// A team's rule, ready to read slides.
 pub struct SlideReader {
-    pub(super) team: TeamId,
+    pub(crate) team: TeamId,
     pub numbers: NumberReader,
     ignored: Vec<IntakeSource>,
 }
@@ -181,7 +186,7 @@ fn is_received(record: &MaterialRecord) -> bool {
     record.dicom.as_deref().is_some_and(has_key_of_series)
 }
 
-pub(super) fn folder_of(record: &MaterialRecord) -> Option<String> {
+pub(crate) fn folder_of(record: &MaterialRecord) -> Option<String> {
     if is_received(record) {
         return None;
     }

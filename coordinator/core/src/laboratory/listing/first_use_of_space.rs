@@ -1,15 +1,13 @@
 //! Records a space when something first names it, so that nothing waits under a name for a later space to get it.
 
-use super::records::{Spaces, default_space};
+use super::scope_index::index_space;
 use crate::{
-    cluster::id_allocation::meta,
-    listing::scope_index::index_space,
-    old_data::since,
-    standby::records::is_standby,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        encoding::stored_records::StateError,
+        records::spaces::{Spaces, default_space},
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
+    storage::cluster::{id_allocation::meta, role::is_standby},
 };
 
 pub(crate) fn record(txn: &mut StateTransaction<'_>, name: &String) -> Result<(), StateError> {

@@ -2,9 +2,12 @@
 //! many outputs.
 
 use crate::{
-    access::{Action, Place, Resource, Subject},
-    materials::records::Materials,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{materials::Materials, place::Place},
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{Generation, MaterialId, RunId};
 use std::collections::{BTreeMap, btree_map::Entry};

@@ -1,7 +1,6 @@
-//! Paginated lists, limited to the records that a caller may see.
+//! The index by which a list visits only the records that its caller may see.
 
+pub(crate) mod first_use_of_space;
 pub mod material_filter;
-pub mod pagination;
-pub mod records;
+pub(crate) mod runs_on;
 pub mod scope_index;
-pub mod views;

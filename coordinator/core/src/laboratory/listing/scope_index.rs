@@ -1,26 +1,25 @@
 //! Maintains the [`InScope`] index, which lists a caller's records without scanning others.
 
-use super::records::{InScope, ListScope, ScopesBuilt};
 use crate::{
-    accounts::records::Cases,
-    apply_error::ApplyResult,
-    attributes::entries::is_attached,
-    batches::records::{BatchRecord, Batches},
-    cluster::{id_allocation::meta, records::Meta},
-    listing::records::MATERIALS_WITH,
-    materials::{
-        pending_inspections,
-        records::{MaterialRecord, Materials},
+    data::{
+        commands::{apply_error::ApplyResult, outcome::Outcome},
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table},
+        },
+        records::{
+            batches::{BatchRecord, Batches},
+            cases::Cases,
+            cluster::Meta,
+            listing::{InScope, ListScope, MATERIALS_WITH, ScopesBuilt},
+            materials::{MaterialRecord, Materials},
+            runs::{RunRecord, Runs},
+            spaces::{SpaceRecord, Spaces},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    old_data::since,
-    outcome::Outcome,
-    runs::records::{RunRecord, Runs},
-    spaces::records::{SpaceRecord, Spaces},
-    state::{
-        key_encoding,
-        reader::{StateError, Table, TableReader as _},
-        transaction::StateTransaction,
-    },
+    laboratory::attributes::entries::is_attached,
+    storage::{cluster::id_allocation::meta, materials::pending_inspections},
 };
 use microtome_proto::{BatchId, CaseId, MaterialId, RunId, TeamId, material::Owner, space::Visibility};
 
@@ -67,7 +66,7 @@ fn scope_fields(record: &MaterialRecord) -> (bool, bool, Option<&CaseId>, Option
 }
 
 /// Returns a material's index entries. A material in a case is listed for the team and not the owner (see
-/// [`crate::access`]), and only until it is deleted, since the case may be removed first. Partial uploads and kept files
+/// [`crate::people::access`]), and only until it is deleted, since the case may be removed first. Partial uploads and kept files
 /// are not listed.
 fn entries_of_material(txn: &StateTransaction<'_>, record: &MaterialRecord) -> Result<Vec<ScopeEntry>, StateError> {
     if record.is_partial() || record.was_removed() {

@@ -1,17 +1,20 @@
 //! The searchable fields of all materials and cases.
 
-use super::{
-    material_group::MaterialGroup, patients::mark_of_announced, searched_fields::SearchedFields,
-    word_matching::search_form,
-};
+use super::{material_group::MaterialGroup, patients::mark_of_announced, searched_fields::SearchedFields};
 use crate::{
-    access::Place,
-    accounts::records::{CaseRecord, Cases},
-    annotations::records::AnnotationTotals,
-    intake::records::{Announcements, IntakeRules},
-    materials::records::{Materials, MaterialsByAge},
-    runs::records::Runs,
-    state::reader::{StateError, StateReader, Table as _, TableReader as _, decode_record, stored_key},
+    data::{
+        encoding::stored_records::{StateError, Table as _, decode_record, stored_key},
+        records::{
+            annotations::AnnotationTotals,
+            cases::{CaseRecord, Cases},
+            intake::{Announcements, IntakeRules},
+            materials::{Materials, MaterialsByAge},
+            place::Place,
+            runs::Runs,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::cases::spelling::search_form,
 };
 use indexmap::{IndexMap, IndexSet};
 use microtome_proto::{
@@ -51,24 +54,24 @@ pub struct SearchIndex {
     pub(super) teams: IndexSet<TeamId>,
     pub(super) creators: IndexSet<String>,
     /// The marks of all patients so far. Other words cost no search for one.
-    pub(super) patients: BTreeSet<String>,
+    pub(crate) patients: BTreeSet<String>,
     /// Counts the changes that can reach the results of any file.
     pub(super) results_epoch: u64,
 }
 
-pub(super) struct IndexedGroup {
-    pub(super) members: MaterialGroup,
-    pub(super) case: Option<usize>,
+pub(crate) struct IndexedGroup {
+    pub(crate) members: MaterialGroup,
+    pub(crate) case: Option<usize>,
     /// Its space and owner.
     pub(super) sender: usize,
 }
 
-pub(super) struct IndexedCase {
+pub(crate) struct IndexedCase {
     /// Its name and description are folded.
-    pub(super) folded: Box<CaseRecord>,
-    pub(super) number_key: String,
+    pub(crate) folded: Box<CaseRecord>,
+    pub(crate) number_key: String,
     /// The mark of its announced patient, or empty.
-    pub(super) patient: String,
+    pub(crate) patient: String,
     pub(super) team: usize,
     pub(super) creator: usize,
 }
@@ -218,7 +221,7 @@ impl SearchIndex {
     }
 
     /// Whether a result has the readers of its group, because it is derived from one upload of that group.
-    pub(super) fn is_beside_its_source(&self, result: u64, group: &MaterialGroup) -> bool {
+    pub(crate) fn is_beside_its_source(&self, result: u64, group: &MaterialGroup) -> bool {
         self.sole_inputs
             .get(&result)
             .and_then(|input| group.get(*input))
@@ -231,6 +234,6 @@ fn sequence_of(view: &dyn StateReader, id: &MaterialId) -> Result<Option<u64>, S
     view.get(&key)?.map(|bytes| Ok(SearchedFields::decode(&key, &bytes)?.material.sequence)).transpose()
 }
 
-pub(super) fn is_in_period(at: Timestamp, from: Option<Timestamp>, before: Option<Timestamp>) -> bool {
+pub(crate) fn is_in_period(at: Timestamp, from: Option<Timestamp>, before: Option<Timestamp>) -> bool {
     from.is_none_or(|from| from <= at) && before.is_none_or(|before| at < before)
 }

@@ -1,10 +1,10 @@
 //! The materials that share their permissions, such as one sender's slides in a case. A search skips whole groups.
 
-use super::word_matching::{MissingWords, SearchWords};
-use crate::{
-    selection::rows::{DescriptionReader, FileRights, RowBlock, SelectedFile},
-    state::reader::{SharedState, StateError},
+use super::{
+    rows::{DescriptionReader, FileRights, RowBlock, SelectedFile},
+    word_matching::{MissingWords, SearchWords},
 };
+use crate::data::{encoding::stored_records::StateError, state::reader::SharedState};
 use microtome_proto::{Timestamp, intake::Verdict, search::MaterialKind};
 use std::{
     iter,
@@ -16,26 +16,26 @@ const CHUNK_LEN: usize = 256;
 
 #[derive(Clone, Copy)]
 pub(crate) struct IndexedMaterial {
-    pub(super) sequence: u64,
-    pub(super) created_at: Timestamp,
-    pub(super) last_use: Timestamp,
+    pub(crate) sequence: u64,
+    pub(crate) created_at: Timestamp,
+    pub(crate) last_use: Timestamp,
     pub(crate) kind: MaterialKind,
     pub(crate) is_trashed: bool,
     pub(crate) has_key: bool,
-    pub(super) verdict: Option<Verdict>,
+    pub(crate) verdict: Option<Verdict>,
     /// The end of its line in the chunk's texts.
     pub(super) text_end: u32,
 }
 
 impl IndexedMaterial {
     /// Without those in the trash.
-    pub(super) fn is_slide(&self) -> bool {
+    pub(crate) fn is_slide(&self) -> bool {
         self.kind == MaterialKind::Slide && !self.is_trashed
     }
 }
 
 /// A material and its text.
-pub(super) type Member<'a> = (&'a IndexedMaterial, &'a str);
+pub(crate) type Member<'a> = (&'a IndexedMaterial, &'a str);
 
 #[derive(Default)]
 struct Chunk {
@@ -88,13 +88,13 @@ impl Chunk {
 }
 
 #[derive(Default)]
-pub(super) struct MaterialGroup {
+pub(crate) struct MaterialGroup {
     /// In the order of their sequence numbers. None is empty.
     chunks: Vec<Chunk>,
     /// By trash and kind.
     counts: [[u32; 3]; 2],
     /// No member's sequence number is outside of these two.
-    pub(super) sequences: [u64; 2],
+    pub(crate) sequences: [u64; 2],
     /// Computed by the first search after a change.
     newest_slide: OnceLock<Option<Timestamp>>,
 }
@@ -205,18 +205,18 @@ impl MaterialGroup {
         self.chunks.is_empty()
     }
 
-    pub(super) fn count(&self, in_trash: bool, kind: Option<MaterialKind>) -> u64 {
+    pub(crate) fn count(&self, in_trash: bool, kind: Option<MaterialKind>) -> u64 {
         let counts = self.counts[usize::from(in_trash)];
         kind.map_or_else(|| counts.iter().sum(), |kind| counts[kind as usize]).into()
     }
 
     /// The oldest first.
-    pub(super) fn members(&self) -> impl DoubleEndedIterator<Item = Member<'_>> {
+    pub(crate) fn members(&self) -> impl DoubleEndedIterator<Item = Member<'_>> {
         self.chunks.iter().flat_map(|chunk| (0..chunk.materials.len()).map(|at| chunk.member(at)))
     }
 
     /// Iterates over the members that have all `wanted` words, chunk by chunk.
-    pub(super) fn with_words<'a>(
+    pub(crate) fn with_words<'a>(
         &'a self,
         words: &SearchWords,
         wanted: MissingWords,
@@ -233,11 +233,11 @@ impl MaterialGroup {
         })
     }
 
-    pub(super) fn slides(&self) -> impl Iterator<Item = Member<'_>> {
+    pub(crate) fn slides(&self) -> impl Iterator<Item = Member<'_>> {
         self.members().filter(|(material, _)| material.is_slide())
     }
 
-    pub(super) fn newest_slide(&self) -> Option<Timestamp> {
+    pub(crate) fn newest_slide(&self) -> Option<Timestamp> {
         *self.newest_slide.get_or_init(|| self.slides().map(|(slide, _)| slide.created_at).max())
     }
 }

@@ -4,12 +4,12 @@
 //! adding a single write to an upload. The copy is not part of the replicated state. It knows a material by its sequence number,
 //! because the id is longer than most names.
 
-pub mod cases;
 pub mod index;
 pub(crate) mod material_group;
-pub mod materials;
 pub(crate) mod patients;
 pub(crate) mod ranking;
+pub(crate) mod result_cache;
+pub mod rows;
 pub mod searched_fields;
 pub mod visible;
 pub(crate) mod word_matching;

@@ -1,24 +1,12 @@
 //! Selects one page from unsorted search results, in linear time and with memory for two pages.
 
-use crate::listing::pagination::{PresentError, invalid_cursor};
+use crate::{
+    data::state::pagination::{PresentError, invalid_cursor},
+    laboratory::attributes::values::{SortKey, compare},
+};
 use microtome_proto::search::SearchPage;
-use std::cmp::Ordering;
 
-/// Sorts by a text, then by a number. No two results have the same key.
-pub(super) type SortKey<'a> = (&'a str, u128);
-
-/// Compares numbers within the texts by their length first, so that B2 comes before B10.
-pub(crate) fn compare(a: SortKey<'_>, b: SortKey<'_>) -> Ordering {
-    let common = a.0.bytes().zip(b.0.bytes()).take_while(|(a, b)| a == b).count();
-    let (rest_a, rest_b) = (&a.0.as_bytes()[common..], &b.0.as_bytes()[common..]);
-    let [digits_a, digits_b] =
-        [rest_a, rest_b].map(|rest| rest.iter().take_while(|byte| byte.is_ascii_digit()).count());
-    let is_in_number = a.0.as_bytes()[..common].last().is_some_and(u8::is_ascii_digit) || digits_a.min(digits_b) > 0;
-    let by_length = if is_in_number { digits_a.cmp(&digits_b) } else { Ordering::Equal };
-    by_length.then(rest_a.first().cmp(&rest_b.first())).then(a.1.cmp(&b.1))
-}
-
-pub(super) struct Ranking<'a, T> {
+pub(crate) struct Ranking<'a, T> {
     limit: usize,
     /// The last key of the previous page.
     after: Option<(String, u128)>,
@@ -29,24 +17,24 @@ pub(super) struct Ranking<'a, T> {
 }
 
 impl<'a, T> Ranking<'a, T> {
-    pub(super) fn new(limit: usize, cursor: Option<&str>) -> Result<Self, PresentError> {
+    pub(crate) fn new(limit: usize, cursor: Option<&str>) -> Result<Self, PresentError> {
         let decode = |cursor| serde_json::from_slice(&hex::decode(cursor).ok()?).ok();
         let after = cursor.map(|cursor| decode(cursor).ok_or_else(invalid_cursor)).transpose()?;
         Ok(Self { limit, after, beyond: None, best: Vec::new(), total: 0 })
     }
 
-    pub(super) fn add(&mut self, key: SortKey<'a>, item: T) {
+    pub(crate) fn add(&mut self, key: SortKey<'a>, item: T) {
         self.total += 1;
         self.offer(key, item);
     }
 
     /// Whether neither this key nor a later one can get onto the page.
-    pub(super) fn is_beyond(&self, key: SortKey<'_>) -> bool {
+    pub(crate) fn is_beyond(&self, key: SortKey<'_>) -> bool {
         self.beyond.is_some_and(|beyond| compare(key, beyond).is_ge())
     }
 
     /// Adds `count` results that come in order, and looks at no more of them than needed.
-    pub(super) fn add_sorted(&mut self, count: u64, results: impl Iterator<Item = (SortKey<'a>, T)>) {
+    pub(crate) fn add_sorted(&mut self, count: u64, results: impl Iterator<Item = (SortKey<'a>, T)>) {
         self.total += count;
         for (key, item) in results {
             if self.is_beyond(key) {
@@ -74,7 +62,7 @@ impl<'a, T> Ranking<'a, T> {
         }
     }
 
-    pub(super) fn into_page(mut self) -> SearchPage<T> {
+    pub(crate) fn into_page(mut self) -> SearchPage<T> {
         self.keep_one_page();
         self.best.sort_unstable_by(|a, b| compare(a.0, b.0));
         let last = self.beyond.and(self.best.last());

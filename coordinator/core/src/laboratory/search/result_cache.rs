@@ -20,7 +20,7 @@ pub(crate) enum ResultCell {
 }
 
 impl ResultCell {
-    pub(super) fn text(&self) -> &str {
+    pub(crate) fn text(&self) -> &str {
         match self {
             Self::Value { text: Some(text), .. } => text,
             _ => "",
@@ -41,7 +41,7 @@ impl ResultCache {
         self.columns().clear();
     }
 
-    pub(super) fn with_column<T>(
+    pub(crate) fn with_column<T>(
         &self,
         key: &str,
         rows: usize,

@@ -2,17 +2,23 @@
 
 use super::result_cache::ResultCache;
 use crate::{
-    access::{Action, Resource, Subject},
-    attributes::{
-        entries::shown_name,
-        records::{ColumnPlace, PlaceColumns},
-        visibility::VisibleAttributes,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            attributes::{ColumnPlace, PlaceColumns},
+            materials::{MaterialRecord, Materials, MaterialsByAge},
+            runs::Runs,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    intake::views::stain_of,
-    materials::records::{MaterialRecord, Materials, MaterialsByAge},
-    runs::records::Runs,
-    state::reader::{StateError, StateReader, TableReader as _},
-    worklist::progress::replaced_scan,
+    laboratory::{
+        attributes::{entries::shown_name, visibility::VisibleAttributes},
+        intake::{
+            case_files::{self, stain_of},
+            progress::replaced_scan,
+        },
+    },
+    people::access::{Action, Resource, Subject},
 };
 use indexmap::{IndexMap, IndexSet};
 use microtome_proto::{
@@ -44,15 +50,15 @@ pub struct Row {
     pub stain: String,
     pub barcodes: Vec<String>,
     pub kind: MaterialKind,
-    pub(super) verdict: Option<Verdict>,
-    pub(super) created_at: Timestamp,
+    pub(crate) verdict: Option<Verdict>,
+    pub(crate) created_at: Timestamp,
     /// Of a file in a source.
-    pub(super) modified_at: Option<Timestamp>,
+    pub(crate) modified_at: Option<Timestamp>,
     /// `missing` or `changed`, for a file of a source that has no other copy.
-    pub(super) offline: &'static str,
-    pub(super) standing: Standing,
+    pub(crate) offline: &'static str,
+    pub(crate) standing: Standing,
     /// The first scan of its glass, if this is a later one that replaces it.
-    pub(super) rescan_of: Option<MaterialId>,
+    pub(crate) rescan_of: Option<MaterialId>,
     /// For each attribute, the position of its name in the block and the end of its value.
     cells: Vec<(u32, u32)>,
     values: String,
@@ -62,7 +68,7 @@ pub struct Row {
 #[derive(Debug, Default)]
 pub struct RowBlock {
     place: ColumnPlace,
-    pub(super) names: IndexSet<String>,
+    pub(crate) names: IndexSet<String>,
     pub(crate) rows: Vec<Row>,
     pub(crate) results: ResultCache,
 }
@@ -120,7 +126,7 @@ impl RowBlock {
     }
 
     fn add(&mut self, view: &dyn StateReader, id: MaterialId, record: MaterialRecord) -> Result<(), StateError> {
-        let case = crate::intake::views::case_of(view, &record)?;
+        let case = case_files::case_of(view, &record)?;
         if self.rows.is_empty() {
             self.place = ColumnPlace::of(&record, case.as_ref());
         }

@@ -1,25 +1,18 @@
 //! Reads the searched fields from a stored material. That takes a fraction of the time for the whole record.
 
-use super::{material_group::IndexedMaterial, patients::mark_of_series, word_matching::search_form};
+use super::{material_group::IndexedMaterial, patients::mark_of_series};
 use crate::{
-    access::Place,
-    intake::records::IntakeRecord,
-    materials::{
-        records::{ConcatRole, MaterialRecord, Materials},
-        spec::StoredPlace,
-        stored_state::StoredRemoval,
+    data::{
+        encoding::stored_records::{StateError, decode_part},
+        records::{
+            materials::{ConcatRole, Materials, intake::IntakeRecord, spec::StoredPlace, stored_state::StoredRemoval},
+            place::Place,
+        },
     },
-    shares::pseudonyms::slide_extension_of,
-    state::reader::{StateError, decode_part},
+    laboratory::cases::spelling::search_form,
+    storage::materials::kind::kind_of,
 };
-use microtome_proto::{
-    Timestamp,
-    deletion::DeletionKind,
-    internal::DicomSeries,
-    material::{Content, Owner},
-    media_type,
-    search::MaterialKind,
-};
+use microtome_proto::{Timestamp, deletion::DeletionKind, internal::DicomSeries, material::Owner};
 use serde::{Deserialize, de::IgnoredAny};
 use std::borrow::Cow;
 
@@ -67,7 +60,7 @@ pub struct SearchedFields {
     pub(super) place: Place,
     /// Folded name, barcodes and key.
     pub(super) text: String,
-    /// The [mark](super::patients::mark_of) of the patient whom it names.
+    /// The [mark](crate::laboratory::search::patients::mark_of) of the patient whom it names.
     pub(super) patient: Option<String>,
     pub(super) is_listed: bool,
 }
@@ -107,29 +100,5 @@ impl SearchedFields {
             patient: stored.dicom.as_ref().and_then(mark_of_series),
             is_listed: stored.deleted_at.is_none() && !is_partial && !is_replaced && stored.package_of.is_none(),
         })
-    }
-}
-
-/// `is_slide` is `None` until a node has read the file.
-fn kind_of(is_output: bool, is_slide: Option<bool>, stated_type: &str, name: &str) -> MaterialKind {
-    if is_output {
-        MaterialKind::Output
-    } else if is_slide.unwrap_or_else(|| looks_like_slide(stated_type, name)) {
-        MaterialKind::Slide
-    } else {
-        MaterialKind::Other
-    }
-}
-
-pub(crate) fn looks_like_slide(stated_type: &str, name: &str) -> bool {
-    [stated_type, media_type::of_name(name)].iter().any(|kind| kind.starts_with("image/"))
-        || media_type::is_slide_archive(stated_type)
-        || slide_extension_of(name).is_some_and(|ending| ![".zip", ".tar"].contains(&ending))
-}
-
-impl MaterialRecord {
-    pub(crate) fn kind(&self) -> MaterialKind {
-        let is_slide = self.content.as_ref().map(|content| *content != Content::Other);
-        kind_of(self.origin.is_some(), is_slide, &self.spec.media_type, &self.spec.name)
     }
 }

@@ -2,39 +2,43 @@
 
 use super::{
     index::{IndexedCase, IndexedGroup, SearchIndex},
-    word_matching::search_form,
+    material_group::IndexedMaterial,
+    rows::{DescriptionReader, FileRights, SelectedFile},
 };
 use crate::{
-    access::{Action, Place, Resource, Subject},
-    accounts::{
-        owners::{owner_name, subject_name, user_of},
-        records::{CaseRecord, Users},
+    data::{
+        encoding::stored_records::StateError,
+        records::{accounts::Users, cases::CaseRecord, place::Place},
+        state::reader::{SharedState, StateReader, TableReader as _},
     },
-    attributes::visibility::VisibleAttributes,
-    listing::material_filter::MaterialFilter,
-    search::material_group::IndexedMaterial,
-    selection::rows::{DescriptionReader, FileRights, SelectedFile},
-    state::reader::{SharedState, StateError, StateReader, TableReader as _},
+    laboratory::{
+        attributes::visibility::VisibleAttributes, cases::spelling::search_form,
+        listing::material_filter::MaterialFilter,
+    },
+    people::{
+        access::{Action, Resource, Subject},
+        owners::{owner_name, subject_name, user_of},
+    },
 };
 use microtome_proto::{CaseId, material::Owner, search::MaterialKind};
 use std::collections::{BTreeMap, btree_map::Entry};
 
 pub struct VisibleIndex<'a> {
-    pub(super) whole: &'a SearchIndex,
-    pub(super) sees_everything: bool,
+    pub(crate) whole: &'a SearchIndex,
+    pub(crate) sees_everything: bool,
     pub(crate) caller: &'a Subject,
     /// At their positions in the index.
-    pub(super) cases: Vec<Option<(&'a CaseId, &'a IndexedCase)>>,
+    pub(crate) cases: Vec<Option<(&'a CaseId, &'a IndexedCase)>>,
     /// The newest are mostly last.
-    pub(super) groups: Vec<(&'a IndexedGroup, GroupRights)>,
+    pub(crate) groups: Vec<(&'a IndexedGroup, GroupRights)>,
     /// Folded names.
     creators: Vec<Option<String>>,
     senders: Vec<Option<String>>,
 }
 
 #[derive(Clone, Copy)]
-pub(super) struct GroupRights {
-    pub(super) sees_trash: bool,
+pub(crate) struct GroupRights {
+    pub(crate) sees_trash: bool,
     of_files: FileRights,
 }
 
@@ -127,16 +131,16 @@ impl<'a> VisibleIndex<'a> {
         self.whole.results_epoch
     }
 
-    pub(super) fn creator(&self, case: &IndexedCase) -> &str {
+    pub(crate) fn creator(&self, case: &IndexedCase) -> &str {
         self.creators[case.creator].as_deref().unwrap_or_default()
     }
 
-    pub(super) fn sender(&self, group: &IndexedGroup) -> &str {
+    pub(crate) fn sender(&self, group: &IndexedGroup) -> &str {
         self.senders[group.sender].as_deref().unwrap_or_default()
     }
 }
 
-pub(super) fn cached<T>(slot: &mut Option<T>, load: impl FnOnce() -> Result<T, StateError>) -> Result<&T, StateError> {
+pub(crate) fn cached<T>(slot: &mut Option<T>, load: impl FnOnce() -> Result<T, StateError>) -> Result<&T, StateError> {
     match slot {
         Some(value) => Ok(value),
         None => Ok(slot.insert(load()?)),

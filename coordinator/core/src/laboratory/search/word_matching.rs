@@ -1,7 +1,10 @@
 //! Compares search words with names.
 
 use super::patients::mark_of;
-use crate::listing::pagination::{PresentError, bad_query};
+use crate::{
+    data::state::pagination::{PresentError, bad_query},
+    laboratory::cases::spelling::{groups, search_form},
+};
 use memchr::memmem::Finder;
 use microtome_proto::{
     case_number::{fold, number_key, spellings},
@@ -9,46 +12,12 @@ use microtome_proto::{
 };
 use std::collections::BTreeSet;
 
-/// Returns the form in which texts are searched: as typed on a plain keyboard, with one dash for any separator and between
-/// letters and digits.
-pub(super) fn search_form(text: &str) -> String {
-    let mut form = String::with_capacity(text.len() * 2);
-    let mut previous = '\0';
-    for letter in fold(text).chars() {
-        let letter = match letter {
-            '\'' | '`' | '\u{2018}' | '\u{2019}' | '\u{2bc}' | '\u{feff}' => continue,
-            ' ' | '_' | '/' | '\\' | '.' | ',' | ';' | ':' | '|' => '-',
-            other => other,
-        };
-        if letter.is_alphanumeric()
-            && previous.is_alphanumeric()
-            && letter.is_ascii_digit() != previous.is_ascii_digit()
-        {
-            form.push('-');
-        }
-        match letter {
-            '-' if previous == '-' => {}
-            // Unicode does not decompose these.
-            'ø' => form.push('o'),
-            'ł' => form.push('l'),
-            'đ' | 'ð' => form.push('d'),
-            'ħ' => form.push('h'),
-            'æ' => form.push_str("ae"),
-            'œ' => form.push_str("oe"),
-            'þ' => form.push_str("th"),
-            other => form.push(other),
-        }
-        previous = letter;
-    }
-    form
-}
-
 /// Returns the search form of an optional query parameter. The empty result occurs in every text.
-pub(super) fn fold_parameter(text: Option<&str>) -> Result<String, PresentError> {
+pub(crate) fn fold_parameter(text: Option<&str>) -> Result<String, PresentError> {
     parameter(text).map(search_form)
 }
 
-pub(super) fn parameter(text: Option<&str>) -> Result<&str, PresentError> {
+pub(crate) fn parameter(text: Option<&str>) -> Result<&str, PresentError> {
     let text = text.unwrap_or_default();
     if text.chars().count() <= NAME_LEN_MAX {
         Ok(text.trim())
@@ -57,20 +26,8 @@ pub(super) fn parameter(text: Option<&str>) -> Result<&str, PresentError> {
     }
 }
 
-fn groups(text: &str) -> impl Iterator<Item = &str> {
-    text.split(|letter: char| !letter.is_alphanumeric()).filter(|group| !group.is_empty())
-}
-
-/// Is equal for texts that differ only in letter case and the kind of their separators.
-/// The cluster state stores it, so it must not change.
-pub(crate) fn case_key(name: &str) -> String {
-    Some(groups(&fold(name)).collect::<Vec<_>>().join("-"))
-        .filter(|key| !key.is_empty())
-        .unwrap_or_else(|| name.to_owned())
-}
-
 /// Returns the keys of the numbers that a file name may begin with. Each ends at a separator.
-pub(super) fn leading_numbers(file: &str) -> Vec<String> {
+pub(crate) fn leading_numbers(file: &str) -> Vec<String> {
     let file = fold(file);
     let groups: Vec<_> = groups(&file).collect();
     (1..=groups.len()).map(|count| number_key(&groups[..count].join("-"))).collect()
@@ -85,14 +42,14 @@ fn finders(word: &str) -> Vec<Finder<'static>> {
 }
 
 /// The words of a search that have not been found yet, one bit for each.
-pub(super) type MissingWords = u32;
+pub(crate) type MissingWords = u32;
 
 /// The spellings of each word.
-pub(super) struct SearchWords(Vec<Vec<Finder<'static>>>);
+pub(crate) struct SearchWords(Vec<Vec<Finder<'static>>>);
 
 impl SearchWords {
     /// A word also finds the one of the `patients` whose id it is. So do all words together, because some ids have blanks.
-    pub(super) fn parse(query: Option<&str>, patients: &BTreeSet<String>) -> Result<Self, PresentError> {
+    pub(crate) fn parse(query: Option<&str>, patients: &BTreeSet<String>) -> Result<Self, PresentError> {
         let query = parameter(query)?;
         let mut words = Vec::new();
         for word in query.split_whitespace() {
@@ -108,16 +65,16 @@ impl SearchWords {
         }
     }
 
-    pub(super) fn all(&self) -> MissingWords {
+    pub(crate) fn all(&self) -> MissingWords {
         (1 << self.0.len()) - 1
     }
 
     /// Returns those of `missing` that do not occur in the folded `text` either.
-    pub(super) fn missing_in(&self, text: &str, missing: MissingWords) -> MissingWords {
+    pub(crate) fn missing_in(&self, text: &str, missing: MissingWords) -> MissingWords {
         self.each(missing).filter(|word| self.find_first(text, *word).is_none()).sum()
     }
 
-    pub(super) fn each(&self, words: MissingWords) -> impl Iterator<Item = MissingWords> {
+    pub(crate) fn each(&self, words: MissingWords) -> impl Iterator<Item = MissingWords> {
         (0..self.0.len()).map(|nth| 1 << nth).filter(move |word| words & word != 0)
     }
 

@@ -1,11 +1,17 @@
 //! The annotations that the readers of a link or consultation see.
 
-use super::{file_tree::Found, views::ValidShare};
+use super::validity::ValidShare;
 use crate::{
-    access::{Action, Resource},
-    annotations::{records::Annotations, views},
-    materials::records::Materials,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            annotations::Annotations,
+            materials::{Found, Materials},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::annotations::pages,
+    people::access::{Action, Resource},
 };
 use microtome_proto::{
     annotation::{AnnotationPage, AnnotationVersion},
@@ -47,7 +53,7 @@ impl ValidShare {
         {
             return Ok(None);
         }
-        let mut page = views::page::<Annotations>(view, id, since, false)?;
+        let mut page = pages::page::<Annotations>(view, id, since, false)?;
         if self.hide == Redaction::Identifiers {
             for annotation in &mut page.items {
                 hide_texts(annotation);

@@ -1,14 +1,17 @@
 //! Links as people use them in a browser: their slides, and the link through which a reader under a policy reads.
 
-use super::{
-    file_tree::Found,
-    records::{ShareRecord, Shares},
-    slide_detection::is_slide,
-    views::ValidShare,
-};
+use super::validity::ValidShare;
 use crate::{
-    access::{Action, Resource, Subject, decide},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::Found,
+            shares::{ShareRecord, Shares},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{Action, Resource, Subject, decide},
+    storage::materials::slide_detection::is_slide,
 };
 use microtome_proto::{MaterialId, ShareId, Timestamp, redaction::Redaction};
 

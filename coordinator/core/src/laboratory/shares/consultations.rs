@@ -1,21 +1,22 @@
 //! What a consultation's guest and the case's team see of each other. A guest's words are notes, written by the share.
 
-use super::{
-    annotations::hide_texts_of_others,
-    records::{ConsultationTerms, Shares},
-    views::ValidShare,
-};
+use super::{annotations::hide_texts_of_others, validity::ValidShare};
 use crate::{
-    accounts::{
-        owners::subject_name,
-        records::{Cases, Users},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::Users,
+            cases::Cases,
+            shares::{ConsultationTerms, Shares},
+            worklist::{NoteContent, Notes, Notices, Topic},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    intake::views::{files_of, slide_intakes, stain_for_guest},
-    state::reader::{StateError, StateReader, TableReader as _},
-    worklist::{
+    laboratory::intake::{
+        case_files::{files_of, slide_intakes, stain_for_guest},
         progress,
-        records::{NoteContent, Notes, Notices, Topic},
     },
+    people::owners::subject_name,
 };
 use microtome_proto::{
     CaseId, Timestamp,

@@ -1,10 +1,14 @@
 //! What a link gives out and what it leaves out, and the plain pictures that its creator includes.
 
-use super::{file_tree::Found, slide_detection::is_known_slide, views::ValidShare};
+use super::validity::ValidShare;
 use crate::{
-    access::{Action, Resource, decide},
-    materials::records::{MaterialRecord, Materials},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{Found, MaterialRecord, Materials},
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{Action, Resource, decide},
+    storage::materials::slide_detection::is_known_slide,
 };
 use microtome_proto::{
     MaterialId,

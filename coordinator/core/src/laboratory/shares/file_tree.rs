@@ -4,18 +4,21 @@
 //! several files is a folder, whose contents only nodes know. A share that hides something has only slides and the pictures
 //! that its creator has included. One that hides identifiers has all of them in the top folder under aliases.
 
-use super::{pseudonyms, slide_detection::is_slide, views::ValidShare};
+use super::{pseudonyms, validity::ValidShare};
 use crate::{
-    access::{Action, Resource},
-    accounts::records::MaterialsByCase,
-    arrivals::{records::InheritedAliases, views::slide_with_part},
-    intake::case_check::objections,
-    materials::records::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
-    spaces::records::{FilesByKey, MaterialsBySpace},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            arrivals::InheritedAliases,
+            cases::MaterialsByCase,
+            materials::{Found, MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
+            space_files::{FilesByKey, MaterialsBySpace},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
+    laboratory::{arrivals::lookup::slide_with_part, intake::case_check::objections},
+    people::access::question::{Action, Resource},
+    storage::materials::slide_detection::is_slide,
 };
 use microtome_proto::{
     MaterialId, internal::SharedPath, limits::SHARED_BY_NAME_MAX, media_type::is_slide_archive, redaction::Redaction,
@@ -26,8 +29,6 @@ use unicode_normalization::UnicodeNormalization as _;
 
 /// Materials with the same series UID that are compared.
 const COPIES_OF_SERIES_MAX: usize = 100;
-
-pub type Found = (MaterialId, MaterialRecord);
 
 impl ValidShare {
     /// Returns the material that a link names, and the rest of the path if the material is a slide of several files.

@@ -3,11 +3,8 @@
 mod annotations;
 pub(crate) mod apply;
 pub mod browsing;
-pub mod commands;
 pub mod consultations;
 pub mod contents;
 pub mod file_tree;
 pub(crate) mod pseudonyms;
-pub mod records;
-pub(super) mod slide_detection;
-pub mod views;
+pub mod validity;

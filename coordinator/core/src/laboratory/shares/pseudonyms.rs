@@ -1,11 +1,18 @@
 //! The names, ETags and times under which a share shows materials. They are derived from the share's seed, so that nobody
 //! can compute them from an original, or match them between shares.
 
-use super::{file_tree::Found, records::ShareRecord, views::ValidShare};
+use super::validity::ValidShare;
 use crate::{
-    accounts::records::Cases,
-    materials::records::MaterialRecord,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::Cases,
+            materials::{Found, MaterialRecord},
+            shares::ShareRecord,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::materials::slide_detection::slide_extension,
 };
 use microtome_proto::{
     ShareId, Timestamp,
@@ -16,31 +23,9 @@ use microtome_proto::{
     share::ShareTarget,
 };
 
-/// Programs choose their reader by these. Longer ones come first.
-const SLIDE_EXTENSIONS: [&str; 20] = [
-    ".ome.tiff",
-    ".ome.tif",
-    ".avs",
-    ".bif",
-    ".btf",
-    ".czi",
-    ".dcm",
-    ".jp2",
-    ".jpeg",
-    ".jpg",
-    ".ndpi",
-    ".png",
-    ".qptiff",
-    ".scn",
-    ".svs",
-    ".svslide",
-    ".tar",
-    ".tif",
-    ".tiff",
-    ".zip",
-];
 /// 2000-01-01, shown instead of every time.
 const HIDDEN_TIME: Timestamp = Timestamp::from_millis(946_684_800_000);
+
 const FEISTEL_ROUNDS: u8 = 8;
 
 impl ShareRecord {
@@ -88,15 +73,6 @@ impl ShareRecord {
 
 pub(super) fn alias_in(name: &str) -> Option<u64> {
     u64::from_str_radix(name.strip_prefix("slide-")?.get(..16)?, 16).ok()
-}
-
-pub(super) fn slide_extension(record: &MaterialRecord) -> Option<&'static str> {
-    slide_extension_of(&record.spec.name)
-}
-
-pub(crate) fn slide_extension_of(name: &str) -> Option<&'static str> {
-    let name = name.to_ascii_lowercase();
-    SLIDE_EXTENSIONS.into_iter().find(|extension| name.ends_with(extension))
 }
 
 impl ValidShare {

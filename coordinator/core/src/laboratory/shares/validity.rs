@@ -1,15 +1,21 @@
 //! The validity and policy of shares, and their API representation.
 
-use super::records::{ShareRecord, Shares};
 use crate::{
-    access::{Action, Decision, Refusal, Resource, Scope, Subject, decide},
-    accounts::owners::subject_name,
-    attributes::visibility::VisibleAttributes,
-    cluster::records::is_from_before_restore,
-    materials::records::Materials,
-    shares::file_tree::Found,
-    spaces::records::Spaces,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::{Found, Materials},
+            shares::{ShareRecord, Shares},
+            spaces::Spaces,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::attributes::visibility::VisibleAttributes,
+    people::{
+        access::{Action, Decision, Refusal, Resource, Scope, Subject, decide},
+        owners::subject_name,
+    },
+    storage::cluster::lookup::is_from_before_restore,
 };
 use microtome_proto::{
     Code, ShareId, Timestamp,

@@ -2,8 +2,8 @@
 
 use super::work::has_links;
 use crate::{
-    spaces::records::{CaseOrSpace, space_or_default},
-    state::reader::{StateError, StateReader},
+    data::{encoding::stored_records::StateError, records::spaces::CaseOrSpace, state::reader::StateReader},
+    storage::spaces::lookup::space_or_default,
 };
 use microtome_proto::{
     share::ShareTarget,

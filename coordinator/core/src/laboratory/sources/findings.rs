@@ -2,15 +2,16 @@
 
 use super::{
     index::FAILED,
-    joining::Served,
-    records::{Question, ScanNotes, SourceChecks, SourceFiles, SourceQuestions},
-    work::has_work_or_links,
+    work::{Served, has_work_or_links},
 };
-use crate::{
-    materials::records::Materials,
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{
+        materials::{Materials, source_file::Question},
+        sources::{ScanNotes, SourceChecks, SourceFiles, SourceQuestions},
+    },
     state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+        reader::{StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };
@@ -31,7 +32,7 @@ pub(super) const PATH_MARK: &str = "path:";
 const VISITED_MAX: usize = 1_000;
 
 /// What a finding is about.
-pub(super) enum Subject {
+pub(crate) enum Subject {
     Listed(Box<Served>, Question),
     /// A file that is not listed, because it or its predecessor was deleted or filed.
     Unlisted(KnownFile, Option<Question>),
@@ -39,7 +40,7 @@ pub(super) enum Subject {
 }
 
 impl Subject {
-    pub(super) fn load(view: &dyn StateReader, space: &str, id: &str) -> Result<Option<Self>, StateError> {
+    pub(crate) fn load(view: &dyn StateReader, space: &str, id: &str) -> Result<Option<Self>, StateError> {
         if let Some(path) = id.strip_prefix(PATH_MARK) {
             let note = view.get_record::<ScanNotes>(&(space.to_owned(), path.to_owned()))?;
             return Ok(note.map(|note| Self::Path(path.to_owned(), note)));
@@ -70,7 +71,7 @@ impl Subject {
         Ok(None)
     }
 
-    pub(super) fn path(&self) -> &str {
+    pub(crate) fn path(&self) -> &str {
         match self {
             Self::Listed(served, _) => &served.file.item.path,
             Self::Unlisted(file, _) => &file.item.path,
@@ -78,7 +79,7 @@ impl Subject {
         }
     }
 
-    pub(super) fn finding(&self, view: &dyn StateReader) -> Result<Finding, StateError> {
+    pub(crate) fn finding(&self, view: &dyn StateReader) -> Result<Finding, StateError> {
         let mut finding = Finding::default();
         finding.path = shown_path(self.path());
         match self {
@@ -177,7 +178,7 @@ pub fn findings(view: &dyn StateReader, space: &str) -> Result<Vec<Finding>, Sta
     Ok(findings)
 }
 
-pub(super) fn count_questions(view: &dyn StateReader, space: &str) -> Result<ScannedFiles, StateError> {
+pub(crate) fn count_questions(view: &dyn StateReader, space: &str) -> Result<ScannedFiles, StateError> {
     let mut files = ScannedFiles::default();
     for subject in questions(view, space, VISITED_MAX)? {
         files.add(shown_path(subject.path()));
@@ -185,7 +186,7 @@ pub(super) fn count_questions(view: &dyn StateReader, space: &str) -> Result<Sca
     Ok(files)
 }
 
-pub(super) fn count_failed_reads(view: &dyn StateReader, space: &str) -> Result<ScannedFiles, StateError> {
+pub(crate) fn count_failed_reads(view: &dyn StateReader, space: &str) -> Result<ScannedFiles, StateError> {
     let mut files = ScannedFiles::default();
     for finding in failed_reads(view, space, VISITED_MAX)? {
         files.add(format_args!("{}: {}", finding.path, finding.reason));
@@ -194,7 +195,7 @@ pub(super) fn count_failed_reads(view: &dyn StateReader, space: &str) -> Result<
 }
 
 /// Removes the questions whose files are gone for good. One whose file is only missing may be asked again.
-pub(super) fn prune_questions(txn: &mut StateTransaction<'_>, space: &str) -> Result<(), StateError> {
+pub(crate) fn prune_questions(txn: &mut StateTransaction<'_>, space: &str) -> Result<(), StateError> {
     let prefix = key_encoding::text(space);
     let keys = txn.scan_keys::<SourceQuestions>(&prefix, None).take(VISITED_MAX);
     for key in keys.collect::<Result<Vec<_>, _>>()? {

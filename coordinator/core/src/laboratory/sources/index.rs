@@ -1,14 +1,13 @@
 //! Keeps the tables of sources in step with their materials.
 
-use super::records::{SourceChecks, SourceFile, SourceFiles, SourceSamples, Sources, TotalsOfSources};
-use crate::{
-    apply_error::{ApplyError, reject},
-    materials::records::MaterialRecord,
-    state::{
-        index_updates::IndexEntries,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+use crate::data::{
+    commands::apply_error::{ApplyError, reject},
+    encoding::stored_records::StateError,
+    records::{
+        materials::{MaterialRecord, source_file::SourceFile},
+        sources::{SourceChecks, SourceFiles, SourceSamples, Sources, TotalsOfSources},
     },
+    state::{index_updates::IndexEntries, reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code, MaterialId,
@@ -17,13 +16,13 @@ use microtome_proto::{
 };
 
 /// The turn of an unverified file that somebody uses.
-pub(super) const WANTED: u64 = 0;
+pub(crate) const WANTED: u64 = 0;
 /// The turn of the other unverified files. That of a verified one is its time.
-pub(super) const UNVERIFIED: u64 = 1;
+pub(crate) const UNVERIFIED: u64 = 1;
 /// The turn of a verified file without its verdict.
-pub(super) const UNJUDGED: u64 = 2;
+pub(crate) const UNJUDGED: u64 = 2;
 /// The turn of a file whose last read has failed.
-pub(super) const FAILED: u64 = 3;
+pub(crate) const FAILED: u64 = 3;
 
 pub(crate) fn add_to_index(
     index: &mut IndexEntries,
@@ -150,7 +149,7 @@ fn contribution(record: Option<&MaterialRecord>) -> [u64; 6] {
 }
 
 /// Without what other tables say about it.
-pub(super) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile) -> KnownFile {
+pub(crate) fn known(id: &MaterialId, record: &MaterialRecord, file: &SourceFile) -> KnownFile {
     KnownFile {
         material: id.clone(),
         item: file.item.clone(),

@@ -1,6 +1,6 @@
 //! Finds the configured root that allows a source.
 
-use super::records::SourceSettings;
+use crate::data::records::sources::SourceSettings;
 use microtome_proto::{Code, Problem, internal::sources::SourcePlace, source::AttachSource};
 
 const FOLDER_SCAN_S: u32 = 60;

@@ -1,29 +1,30 @@
 //! The table of `docs/reference/access.md`: one function for each thing, and one arm for each row.
 
 use super::{
-    Action,
     Action::{
-        Administer, Analyse, Annotate, Change, Delegate, Delete, Manage, Move, Overwrite, Publish, Read,
+        self, Administer, Analyse, Annotate, Change, Delegate, Delete, Manage, Move, Overwrite, Publish, Read,
         ReadAnnotations, ReadAttributes, See, Share, Unarchive, Upload,
     },
-    roles,
-    roles::CaseRole,
+    Decision, Refusal, Resource, Scope, Subject, node_work,
+    result_sources::{self, Source},
+    roles::{self, CaseRole},
+    ticket_results,
 };
-use crate::materials::state::FileState;
 use crate::{
-    access::{Decision, Place, Refusal, Resource, Scope, Subject},
-    batches::records::BatchRecord,
-    materials::records::{MaterialRecord, Materials},
-    pipelines::records::{PipelineRecord, Pipelines},
-    results::{
-        sources,
-        sources::{Derivation, Source},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            batches::BatchRecord,
+            materials::{MaterialRecord, Materials, state::FileState},
+            pipelines::{PipelineRecord, Pipelines},
+            place::Place,
+            runs::{Derivation, RunOptions, RunRecord},
+            schedules::ScheduleRecord,
+            shares::ShareRecord,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    runs::records::{RunOptions, RunRecord},
-    schedules::records::ScheduleRecord,
-    shares::records::ShareRecord,
-    spaces::records::space_or_default,
-    state::reader::{StateError, StateReader, TableReader as _},
+    storage::spaces::lookup::space_or_default,
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, TeamId, account::TeamRole, material::Owner, pipeline::DATABASES, redaction::Redaction,
@@ -42,7 +43,7 @@ pub fn decide(
     resource: Resource<'_>,
 ) -> Result<Decision, StateError> {
     if let Scope::Node(node) = &subject.scope {
-        let is_own = super::node_work::includes(view, node, action, resource)?;
+        let is_own = node_work::includes(view, node, action, resource)?;
         return Ok(allow_if(is_own, format_args!("this is no part of the work that {node} has been given")));
     }
     let rules = Rules { view, subject };
@@ -133,7 +134,7 @@ impl Rules<'_> {
     /// Whether a ticket covers this as a result of its material, which its maker must still read.
     fn gives_result(&self, action: Action, resource: Resource<'_>) -> Result<bool, StateError> {
         let Scope::Ticket { id, rights, .. } = &self.subject.scope else { return Ok(false) };
-        if !rights.contains(&Right::Results) || !super::ticket_results::includes(self.view, id, action, resource)? {
+        if !rights.contains(&Right::Results) || !ticket_results::includes(self.view, id, action, resource)? {
             return Ok(false);
         }
         // A published or held result outlasts its input, and the ticket does not.
@@ -286,12 +287,12 @@ impl Rules<'_> {
         if self.subject.is_administrator && !matches!(action, Share | Delegate) {
             return Ok(ALLOWED);
         }
-        let derivation = sources::derivation(self.view, id, record)?;
+        let derivation = result_sources::derivation(self.view, id, record)?;
         let place = Place::of(record);
         if derivation == Derivation::Independent {
             return self.files_in(action, &place);
         }
-        let sources = sources::of_file(self.view, place.clone(), derivation)?;
+        let sources = result_sources::of_file(self.view, place.clone(), derivation)?;
         match action {
             See | Read | ReadAnnotations | Analyse | Unarchive => self.sources(Read, &sources),
             Delegate => all([self.sources(Read, &sources), self.sources(Delegate, &sources)]),
@@ -323,7 +324,7 @@ impl Rules<'_> {
         if self.subject.is_administrator || (is_submitter && matches!(action, See | Change)) {
             return Ok(ALLOWED);
         }
-        let sources = sources::of_run(self.view, run)?;
+        let sources = result_sources::of_run(self.view, run)?;
         let mut reads = (is_submitter || !run.inputs.is_empty()) && self.sources(Read, &sources)?.is_ok();
         for id in &run.inputs {
             reads = reads
@@ -373,7 +374,11 @@ impl Rules<'_> {
             if decision.is_err() || destinations.is_empty() {
                 return Ok(decision);
             }
-            let sources = sources::of_file(self.view, Place::of(&input), sources::derivation(self.view, id, &input)?)?;
+            let sources = result_sources::of_file(
+                self.view,
+                Place::of(&input),
+                result_sources::derivation(self.view, id, &input)?,
+            )?;
             all(sources.iter().map(|source| self.publication(id.as_str(), source, &destinations)))
         })))
     }

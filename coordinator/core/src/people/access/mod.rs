@@ -1,14 +1,15 @@
 //! Authorisation. [`decide`] is the only function that grants access, and follows `docs/reference/access.md`.
 
-mod decision;
+pub mod decision;
 mod node_work;
-mod question;
+pub mod question;
+pub(crate) mod result_sources;
 mod roles;
-mod scope;
-mod subject;
+pub mod scope;
+pub mod subject;
 mod ticket_results;
 
 pub use decision::decide;
-pub use question::{Action, Decision, Place, Refusal, Resource};
+pub use question::{Action, Decision, Refusal, Resource};
 pub use scope::Scope;
 pub use subject::Subject;

@@ -5,15 +5,15 @@ use super::{
     Action::{self, Change, Delete, Overwrite, Read, See, Upload},
     Resource,
 };
-use crate::{
-    admission::records::NodeCredentials,
-    materials::records::MaterialRecord,
-    pipelines::records::Pipelines,
-    runs::records::{RunRecord, Runs, RunsOnNode},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{
+        admission::NodeCredentials,
+        materials::MaterialRecord,
+        pipelines::Pipelines,
+        runs::{RunRecord, Runs, RunsOnNode},
     },
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, NodeId, pipeline::DATABASES};
 use unicode_normalization::UnicodeNormalization as _;

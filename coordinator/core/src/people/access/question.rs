@@ -1,15 +1,15 @@
 //! The actions and resources that can be asked about, and the answer.
 
-use crate::{
-    batches::records::BatchRecord,
-    materials::records::MaterialRecord,
-    pipelines::records::PipelineRecord,
-    runs::records::{RunOptions, RunRecord},
-    schedules::records::ScheduleRecord,
-    shares::records::ShareRecord,
+use crate::data::records::{
+    batches::BatchRecord,
+    materials::MaterialRecord,
+    pipelines::PipelineRecord,
+    place::Place,
+    runs::{RunOptions, RunRecord},
+    schedules::ScheduleRecord,
+    shares::ShareRecord,
 };
-use microtome_proto::{CaseId, Code, MaterialId, Problem, TeamId, UserId, material::Owner, redaction::Redaction};
-use serde::{Deserialize, Serialize};
+use microtome_proto::{CaseId, Code, MaterialId, Problem, TeamId, UserId, redaction::Redaction};
 
 /// An action that makes no sense for a resource is refused.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -65,20 +65,6 @@ pub enum Resource<'a> {
     /// An account and its sessions.
     User(&'a UserId),
     Share(&'a ShareRecord),
-}
-
-/// Where a file is, and who put it there.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
-pub struct Place {
-    pub case: Option<CaseId>,
-    pub space: Option<String>,
-    pub owner: Option<Owner>,
-}
-
-impl Place {
-    pub fn of(MaterialRecord { spec, .. }: &MaterialRecord) -> Self {
-        Self { case: spec.terms.case.clone(), space: spec.terms.space.clone(), owner: spec.owner.clone() }
-    }
 }
 
 /// An allowed action has the policy under which the resource is given out.

@@ -1,17 +1,15 @@
 //! Finds the places of the files that a result is derived from.
 
-use crate::{
-    access::Place,
-    materials::records::{MaterialRecord, Materials},
-    runs::records::{RunRecord, Runs},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        tables::table,
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{
+        materials::{MaterialRecord, Materials},
+        place::Place,
+        runs::{DeletedInputs, Derivation, RunRecord, Runs},
     },
+    state::reader::{StateReader, TableReader as _},
 };
-use microtome_proto::{MaterialId, RunId, material::Owner};
-use serde::{Deserialize, Serialize};
+use microtome_proto::{MaterialId, material::Owner};
 use std::collections::BTreeSet;
 
 /// Where an input that is no result itself is, or was.
@@ -35,25 +33,6 @@ impl Source {
         Self::File(Place { case: None, space: None, owner: owner.cloned() })
     }
 }
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Derivation {
-    /// An upload, a published result, or that of a run without inputs.
-    Independent,
-    ResultOf(RunId),
-    /// A result that was recovered without its run.
-    Unknown,
-}
-
-table!(
-    /// Where the inputs of runs were when they were deleted. That still decides who reads a held result.
-    DeletedInputs, b'J', MaterialId => (Place, Derivation),
-    |id| key_encoding::material(id),
-    |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
-    deleted_with: Nothing("held results need it after their input has gone"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: ONLY_IN_BACKUPS, second_site: Yes, erasure: NO_PATIENT_DATA,
-);
 
 pub(crate) fn derivation(
     view: &dyn StateReader,

@@ -1,14 +1,16 @@
 //! Looks up what a subject is in a team, a case or a space.
 
+use super::Subject;
 use crate::{
-    access::Subject,
-    accounts::records::{Cases, Teams, TeamsOfUser},
-    cluster::records::awaits_review,
-    spaces::records::space_or_default,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::{Teams, TeamsOfUser},
+            cases::Cases,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
+    storage::{cluster::lookup::awaits_review, spaces::lookup::space_or_default},
 };
 use microtome_proto::{
     CaseId, TeamId,

@@ -1,9 +1,7 @@
 //! The part of its parent's rights that a credential covers. A scope only takes away.
 
-use crate::{
-    access::{Action, Resource},
-    shares::slide_detection::is_known_slide,
-};
+use super::{Action, Resource};
+use crate::storage::materials::slide_detection::is_known_slide;
 use microtome_proto::{MaterialId, NodeId, redaction::Redaction, share::ShareTarget, token::Right};
 use std::collections::BTreeSet;
 

@@ -1,15 +1,18 @@
 //! Every credential becomes a subject in the same way: its parent's present rights, narrowed to its scope.
 
+use super::{Action, Refusal, Resource, Scope, decide};
 use crate::{
-    access::{Action, Refusal, Resource, Scope, decide},
-    accounts::{
-        owners::{owner_of, user_of},
-        records::{Revoked, Sessions, Users},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{Revoked, Sessions, Users},
+            admission::NodeCredentials,
+            nodes::Nodes,
+            shares::Shares,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    admission::records::NodeCredentials,
-    nodes::records::Nodes,
-    shares::records::Shares,
-    state::reader::{StateError, StateReader, TableReader as _},
+    people::owners::{owner_of, user_of},
 };
 use microtome_proto::{
     Code, NodeId, Timestamp, UserId,

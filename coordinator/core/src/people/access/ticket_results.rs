@@ -1,9 +1,10 @@
 //! What a ticket's scope `results` covers besides its own material.
 
-use crate::{
-    access::{Action, Resource},
-    runs::records::{RunRecord, Runs},
-    state::reader::{StateError, StateReader, TableReader as _},
+use super::{Action, Resource};
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::runs::{RunRecord, Runs},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::MaterialId;
 

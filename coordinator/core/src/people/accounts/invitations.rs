@@ -1,22 +1,26 @@
 //! Creates, revokes, accepts and expires single-use invitations.
 
-use super::{
-    preconditions,
-    records::{InvitationRecord, Invitations, PRUNED_MAX},
-    registration_and_removal_commands::{InvitationPass, UserLifecycleCommand},
-    teams,
-};
+use super::{preconditions, teams};
 use crate::{
-    access::{Action, Decision, Resource, Subject, decide},
-    accounts::owners::owner_of,
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::meta, records::is_from_before_restore},
-    old_data::since,
-    outcome::Outcome,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            registration_and_removal::{InvitationPass, UserLifecycleCommand},
+        },
+        encoding::stored_records::StateError,
+        records::accounts::{InvitationRecord, Invitations, PRUNED_MAX},
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
+    people::{
+        access::{Action, Decision, Resource, Subject, decide},
+        owners::owner_of,
+    },
+    storage::cluster::{id_allocation::meta, lookup::is_from_before_restore},
 };
 use microtome_proto::{
     Code, InvitationId, TeamId, Timestamp, UserId,

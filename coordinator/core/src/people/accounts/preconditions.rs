@@ -1,8 +1,8 @@
 //! Checks that account commands share.
 
-use super::records::{StoredPasswordHash, TeamRecord, Teams, UserRecord, Users};
-use crate::{
-    apply_error::{ApplyError, reject},
+use crate::data::{
+    commands::apply_error::{ApplyError, reject},
+    records::accounts::{StoredPasswordHash, TeamRecord, Teams, UserRecord, Users},
     state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{Code, TeamId, UserId, limits::NAME_LEN_MAX};

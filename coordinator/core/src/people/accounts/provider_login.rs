@@ -1,31 +1,21 @@
 //! Brings an account in line with its groups at the identity provider.
 
-use super::{preconditions, registration_and_removal::sync_provider_user, sessions, teams};
-use crate::{
-    accounts::{
-        records::{ProviderRights, Teams, TeamsOfUser, UserRecord, Users},
-        registration_and_removal_commands::ProviderUser,
+use super::preconditions;
+use super::{registration_and_removal::sync_provider_user, sessions, teams};
+use crate::data::{
+    commands::{
+        accounts::ProviderLogin,
+        apply_error::{ApplyResult, reject},
+        registration_and_removal::ProviderUser,
     },
-    apply_error::{ApplyResult, reject},
+    encoding::stored_records::StateError,
+    records::accounts::{ProviderRights, Teams, TeamsOfUser, UserRecord, Users},
     state::{
-        reader::{StateError, StateReader, TableReader as _},
+        reader::{StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };
-use microtome_proto::{Code, SessionId, TeamId, Timestamp, account::TeamRole};
-use serde::{Deserialize, Serialize};
-use std::collections::BTreeMap;
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ProviderLogin {
-    pub person: ProviderUser,
-    /// `None` if no group decides it.
-    pub administrator: Option<bool>,
-    /// The teams that groups decide. Others stay as they are.
-    pub teams: BTreeMap<TeamId, Option<TeamRole>>,
-    /// A new session, with the hash of its refresh token and its end.
-    pub session: Option<(SessionId, String, Timestamp)>,
-}
+use microtome_proto::{Code, TeamId, Timestamp};
 
 /// Returns the team with this id, or the first that has had this name. A rename does not cut it off from its groups, and
 /// nobody draws a group's members into their own team by taking the name.

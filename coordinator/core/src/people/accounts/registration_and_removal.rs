@@ -1,23 +1,27 @@
 //! Registration, identity provider accounts, password resets, and removal of accounts with their files.
 
 use super::{
-    invitations, preconditions,
-    records::{ProviderIdentity, StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
-    registration_and_removal_commands::{NewUser, ProviderUser, UserLifecycleCommand},
-    sessions, teams,
+    invitations, preconditions, revoked_tokens, sessions, teams,
     users::{self, unindex_email},
 };
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::meta, records::Meta},
-    old_data::since,
-    outcome::Outcome,
-    spaces::records::owner_text,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            registration_and_removal::{NewUser, ProviderUser, UserLifecycleCommand},
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::{
+                ProviderIdentity, StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner,
+            },
+            cluster::Meta,
+            spaces::owner_text,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     Code, Timestamp, UserId,
@@ -205,7 +209,7 @@ fn remove_with_materials(txn: &mut StateTransaction<'_>, at: Timestamp, user: &U
     users::check_not_last_admin(txn, user, &record)?;
     teams::leave_all(txn, user)?;
     sessions::revoke_all_sessions(txn, at, user)?;
-    super::revoked_tokens::revoke_user(txn, at, user)?;
+    revoked_tokens::revoke_user(txn, at, user)?;
     let record = UserRecord { disabled: true, removing_since: Some(at), ..record };
     txn.put::<Users>(user, &record)?;
     let mut meta = meta(txn)?;

@@ -4,17 +4,25 @@
 //! users are listed by id, because nodes do not look them up. Nodes report the list's version in heartbeats, and get
 //! the whole list if it differs.
 
-use super::records::{PRUNED_MAX, Revoked};
+use super::grant_ending;
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::meta, records::Meta},
-    grants,
-    old_data::since,
-    outcome::Outcome,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{PRUNED_MAX, Revoked},
+            cluster::Meta,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     Code, NodeId, SessionId, Timestamp, UserId,
@@ -38,8 +46,8 @@ pub(crate) fn revoke(txn: &mut StateTransaction<'_>, at: Timestamp, token: &str,
         return reject(Code::Conflict, detail);
     }
     txn.put::<Revoked>(&token, &until)?;
-    grants::apply::end_children(txn, |parent| parent.token.as_ref() == Some(&token))?;
-    grants::apply::end_guest_link(txn, &token)?;
+    grant_ending::end_children(txn, |parent| parent.token.as_ref() == Some(&token))?;
+    grant_ending::end_guest_link(txn, &token)?;
     bump_version(txn)?;
     Ok(Outcome::Done)
 }

@@ -2,19 +2,21 @@
 
 use super::{
     preconditions::{self, check_text},
-    records::{PRUNED_MAX, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users},
     revoked_tokens,
 };
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{id_allocation::meta, records::is_from_before_restore},
-    old_data::since,
-    outcome::Outcome,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::accounts::{
+            PRUNED_MAX, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Users,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
+    storage::cluster::{id_allocation::meta, lookup::is_from_before_restore},
 };
 use microtome_proto::{
     Code, SessionId, Timestamp, UserId,

@@ -1,15 +1,18 @@
 //! Ends for good what a user has made to let somebody in, because a thief may have made it.
 
-use super::{
-    owners::user_of,
-    records::{Invitations, Users},
-};
 use crate::{
-    shares::records::{ShareRecord, Shares},
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{Invitations, Users},
+            shares::{ShareRecord, Shares},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
+    people::owners::user_of,
 };
 use microtome_proto::UserId;
 

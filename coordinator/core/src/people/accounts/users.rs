@@ -2,24 +2,32 @@
 
 use super::{
     preconditions::{check_password_unchanged, require_enabled_user, require_user},
-    records::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
-    revoked_tokens, sessions, shutout, teams,
+    revoked_tokens, sessions, shutout,
 };
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{
-        create_or_restore::had_users,
-        id_allocation::{meta, next_counter},
-        records::Meta,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{StoredPasswordHash, UserRecord, Users, UsersByEmail, UsersByName, UsersByOwner},
+            cluster::Meta,
+            requests::{RequestRecord, Requests},
+            spaces::owner_text,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    grants,
-    idempotency::{RequestRecord, Requests, key_reused, previous_request},
-    outcome::Outcome,
-    schedules,
-    spaces::records::owner_text,
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    storage::{
+        cluster::{
+            create_or_restore::had_users,
+            id_allocation::{meta, next_counter},
+        },
+        idempotency::{key_reused, previous_request},
     },
 };
 use microtome_proto::{Code, SessionId, Timestamp, UserId, limits::USER_NAME_CHARS_MAX, protocol::FINAL_SHUTOUT};
@@ -150,23 +158,6 @@ pub(crate) fn change_password(
     txn.put::<Users>(user, &UserRecord { password: Some(password.clone()), ..before })?;
     sessions::end_others(txn, user, keep)?;
     Ok(Outcome::User { user: user.clone() })
-}
-
-pub(crate) fn delete(txn: &mut StateTransaction<'_>, at: Timestamp, user: &UserId) -> ApplyResult {
-    let record = require_user(txn, user)?;
-    check_not_last_admin(txn, user, &record)?;
-    schedules::apply::disable_all_of(txn, user)?;
-    grants::apply::end_children(txn, |parent| parent.account.as_ref() == Some(user))?;
-    unindex_user(txn, user, &record)?;
-    teams::leave_all(txn, user)?;
-    sessions::revoke_all_sessions(txn, at, user)?;
-    revoked_tokens::revoke_user(txn, at, user)?;
-    txn.remove::<UsersByName>(&record.name.to_lowercase());
-    if let Some(request) = &record.request {
-        txn.remove::<Requests>(request);
-    }
-    txn.remove::<Users>(user);
-    Ok(Outcome::Done)
 }
 
 /// Whether logins would have no administrator. Users can be added before logins are turned on, and the last administrator cannot

@@ -1,15 +1,20 @@
 //! Records keys and admissions.
 
-use super::{
-    commands::AdmissionCommand,
-    records::{AdmissionKeys, NodeCredentials, SeenKeyPairs},
-    views::key_refusal,
-};
+use super::holders::{self, key_refusal};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    nodes::{apply::require_member, records::Instances},
-    outcome::Outcome,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    data::{
+        commands::{
+            admission::AdmissionCommand,
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+        },
+        records::{
+            admission::{AdmissionKeys, NodeCredentials, SeenKeyPairs},
+            nodes::Instances,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
+    },
+    storage::nodes::apply::require_member,
 };
 use microtome_proto::{
     Code, NodeId, Timestamp,
@@ -46,7 +51,7 @@ pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &Adm
         AdmissionCommand::GiveSecret { key } => use_key(txn, key, None)?,
         AdmissionCommand::GiveKeyPair { node, share } => {
             require_member(txn, node)?;
-            let mut seen = super::views::key_pairs_seen(txn, node, at)?;
+            let mut seen = holders::key_pairs_seen(txn, node, at)?;
             seen.insert(share.clone());
             txn.put::<SeenKeyPairs>(node, &seen)?;
         }

@@ -1,13 +1,16 @@
 //! What the nodes hold, and what somebody who has one could do with it.
 
-use super::records::{AdmissionKeys, CredentialRecord, NodeCredentials, SeenKeyPairs};
-use crate::{
-    accounts::records::Sessions,
-    alerts::records::CurrentSecret,
-    cluster::records::Meta,
-    nodes::records::Nodes,
-    shares::records::Shares,
-    state::reader::{StateError, StateReader, TableReader as _},
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{
+        accounts::Sessions,
+        admission::{AdmissionKeys, CredentialRecord, NodeCredentials, SeenKeyPairs},
+        alerts::CurrentSecret,
+        cluster::Meta,
+        nodes::Nodes,
+        shares::Shares,
+    },
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{
     NodeId, ShareId, Timestamp,

@@ -1,7 +1,4 @@
 //! Which nodes have been let in, with which keys, and which secrets they have seen.
 
 pub(crate) mod apply;
-pub mod commands;
-pub mod evidence;
-pub mod records;
-pub mod views;
+pub mod holders;

@@ -4,11 +4,7 @@
 //! material is deleted. Restoring is an ordinary clone with the archive as its source, so a material that loses all its
 //! replicas later is restored in the same way.
 
-pub mod apply;
-pub mod commands;
-pub mod evidence;
 pub mod health;
 pub mod policy;
-pub mod progress;
+pub(crate) mod stages;
 pub mod tasks;
-pub mod views;

@@ -1,11 +1,16 @@
 //! Decides which materials go to which archive, and when.
 
-use super::commands::ArchiveCommand;
 use crate::{
-    audit::files::is_audit_file,
-    cluster::records::Meta,
-    materials::records::{ArchiveStage, MaterialRecord, Materials},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        commands::archive::ArchiveCommand,
+        encoding::stored_records::StateError,
+        records::{
+            cluster::Meta,
+            materials::{ArchiveStage, MaterialRecord, Materials},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    safekeeping::audit::audit_file::is_audit_file,
 };
 use microtome_proto::{MaterialId, Timestamp, internal::ArchiveLayout};
 use std::time::Duration;

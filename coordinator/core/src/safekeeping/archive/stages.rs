@@ -1,81 +1,26 @@
-//! Applies the steps of archiving, and records when materials are used.
+//! Takes a material from the nodes to an archive, stage by stage.
 
-use super::{commands::ArchiveCommand, tasks::ArchiveTasks};
-use crate::materials::change::Change;
-use crate::materials::write_record::store_change;
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    archive::health::{ArchiveHealth, ArchiveHealthRecord, DamagedCopies, DamagedCopy},
-    audit::{events::AuditEvent, log::append_automatic},
-    cluster::id_allocation::meta,
-    materials::{
-        records::{ArchiveRecord, ArchiveStage, MaterialRecord, Materials},
-        write_record::{require_complete, require_material, require_stored, store_material},
+    compute::{finished_files::require_complete, runs::files_in_use::used_by_runs},
+    data::{
+        commands::{
+            apply_error::{ApplyError, reject},
+            outcome::Outcome,
+        },
+        records::materials::{ArchiveRecord, ArchiveStage},
+        state::transaction::StateTransaction,
     },
-    old_data::since,
-    outcome::Outcome,
-    retention::idle_expiry::used_by_runs,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
+    safekeeping::audit::{events::AuditEvent, log::append_automatic},
+    storage::materials::{change::Change, lookup::require_stored},
 };
 use microtome_proto::{Code, MaterialId, Timestamp};
 
-pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &ArchiveCommand) -> ApplyResult {
-    match command {
-        ArchiveCommand::Start { material, archive } => {
-            return store_change(start(txn, at, material, archive)?, txn, at);
-        }
-        ArchiveCommand::Verified { material, archive } => {
-            return store_change(mark_verified(txn, at, material, archive)?, txn, at);
-        }
-        ArchiveCommand::Restore { material } => {
-            require_material(txn, material)?;
-            keep_on_nodes(txn, at, material)?;
-        }
-        ArchiveCommand::Deleted { material } => txn.remove::<ArchiveTasks>(material),
-        ArchiveCommand::Described { material, version } => {
-            let record = require_stored(txn, material)?;
-            if record.description_version == *version && !matches!(record.archive_stage(), ArchiveStage::Copying { .. })
-            {
-                txn.remove::<ArchiveTasks>(material);
-            }
-        }
-        ArchiveCommand::SetDamage { material, cause } => {
-            match require_stored(txn, material)?.archive.zip(cause.clone()) {
-                Some((copy, cause)) => {
-                    txn.put::<DamagedCopies>(material, &DamagedCopy { archive: copy.name, cause })?;
-                }
-                None => txn.remove::<DamagedCopies>(material),
-            }
-        }
-        ArchiveCommand::SetUsedLocations { archive, count } => {
-            change_health(txn, archive, |health| health.used_locations = *count)?;
-        }
-        ArchiveCommand::SetScrub { archive, scrub } => {
-            change_health(txn, archive, |health| health.scrub = scrub.clone())?;
-        }
-        ArchiveCommand::Compared { archive, restored_at, unknown } => change_health(txn, archive, |health| {
-            (health.compared_after, health.unknown) = (Some(*restored_at), unknown.clone());
-            // The copies of materials that were deleted after the backup are gone, which a new scrub finds.
-            (health.scrub.started_at, health.scrub.cursor) = (None, None);
-        })?,
-    }
-    Ok(Outcome::Done)
-}
-
-fn change_health(
-    txn: &mut StateTransaction<'_>,
-    archive: &String,
-    change: impl FnOnce(&mut ArchiveHealthRecord),
-) -> Result<(), StateError> {
-    let mut health = txn.get_record::<ArchiveHealth>(archive)?.unwrap_or_default();
-    change(&mut health);
-    txn.put::<ArchiveHealth>(archive, &health)
-}
-
-fn start(txn: &StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive: &str) -> Result<Change, ApplyError> {
+pub(crate) fn start(
+    txn: &StateTransaction<'_>,
+    at: Timestamp,
+    id: &MaterialId,
+    archive: &str,
+) -> Result<Change, ApplyError> {
     let before = require_complete(txn, id)?;
     if before.archive_stage() != ArchiveStage::OnNodes {
         return Ok(Change::none(Outcome::Done));
@@ -98,7 +43,7 @@ fn start(txn: &StateTransaction<'_>, at: Timestamp, id: &MaterialId, archive: &s
     Ok(Change::of(id, before, after, Outcome::Done))
 }
 
-fn mark_verified(
+pub(crate) fn mark_verified(
     txn: &mut StateTransaction<'_>,
     at: Timestamp,
     id: &MaterialId,
@@ -119,15 +64,4 @@ fn mark_verified(
         )?;
     }
     Ok(Change::of(id, before, after, Outcome::Done))
-}
-
-/// Records that a material is needed now, which restores it or cancels archiving.
-pub(crate) fn keep_on_nodes(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> Result<(), ApplyError> {
-    // Version 0.6.0 applies the submission of a run without this change.
-    if meta(txn)?.protocol() < since::ARCHIVES {
-        return Ok(());
-    }
-    let Some(before) = txn.get_record::<Materials>(id)? else { return Ok(()) };
-    let archive = before.archive.clone().map(|copy| ArchiveRecord { stage: ArchiveStage::OnNodes, ..copy });
-    store_material(txn, at, id, Some(&before), MaterialRecord { archive, accessed_at: Some(at), ..before.clone() })
 }

@@ -1,28 +1,14 @@
 //! The queue of archived copies to write, to describe anew and to delete.
 
-use crate::{
-    archive::health::DamagedCopies,
-    materials::records::{ArchiveStage, MaterialRecord},
-    old_data::since,
-    state::{key_encoding, reader::StateError, tables::table, transaction::StateTransaction},
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::{
+        archives::{ArchiveTask, ArchiveTasks, DamagedCopies},
+        materials::{ArchiveStage, MaterialRecord},
+    },
+    state::{since, transaction::StateTransaction},
 };
 use microtome_proto::{MaterialId, Timestamp, internal::ARCHIVE_LEASE_MS};
-use serde::{Deserialize, Serialize};
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct ArchiveTask {
-    pub archive: String,
-    /// When to delete the copy. `None` if it or its description is to be written.
-    pub delete_at: Option<Timestamp>,
-}
-table!(
-    /// Pending work on archives. A deletion outlasts the material's record.
-    ArchiveTasks, b'z', MaterialId => ArchiveTask,
-    |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
-    deleted_with: Nothing("it goes when its work is done"),
-    events: NOT_SHOWN, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
-    erasure: NO_PATIENT_DATA,
-);
 
 /// Updates the queue for a changed material.
 pub(crate) fn update(

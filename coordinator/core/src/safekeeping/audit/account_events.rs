@@ -1,4 +1,4 @@
-//! The part of [`super::command_events`] for users, sessions, teams and cases.
+//! The part of [`crate::safekeeping::audit::command_events`] for users, sessions, teams and cases.
 
 #![deny(clippy::wildcard_enum_match_arm, clippy::match_wildcard_for_single_variants)]
 
@@ -7,13 +7,11 @@ use super::events::{
     Coverage::{self, Entry, Exempt, OldEntry, OldEntryWithNewDetail},
     creation, field, join,
 };
-use crate::{
-    accounts::{
-        commands::{AccountCommand, CaseChanges, NewCase},
-        registration_and_removal_commands::UserLifecycleCommand,
-    },
+use crate::data::commands::{
+    accounts::{AccountCommand, CaseChanges, NewCase},
     command::Command,
     outcome::Outcome,
+    registration_and_removal::UserLifecycleCommand,
 };
 
 pub(super) fn of_account(command: &AccountCommand, outcome: &Outcome) -> Coverage<'static> {

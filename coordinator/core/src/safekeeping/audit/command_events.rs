@@ -6,7 +6,6 @@
 
 use super::{
     account_events::of_account,
-    commands::AuditCommand,
     deletion_events::of_deletion,
     events::{
         AuditEvent,
@@ -16,35 +15,39 @@ use super::{
     run_inputs::RunStep,
     site_events::{of_site, of_standby},
 };
-use crate::{
-    accounts::provider_login::ProviderLogin,
-    admission::commands::AdmissionCommand,
-    alerts::commands::AlertCommand,
-    annotations::commands::AnnotationEdits,
-    archive::commands::ArchiveCommand,
-    arrivals::commands::ArrivalCommand,
-    command::Command,
-    holds::places::HoldCommand,
-    intake::commands::IntakeCommand,
-    materials::{
-        commands::{NewConcatenation, NewUpload},
-        spec::MaterialSpec,
+use crate::data::{
+    commands::{
+        accounts::ProviderLogin,
+        admission::AdmissionCommand,
+        alerts::AlertCommand,
+        annotations::AnnotationEdits,
+        archive::ArchiveCommand,
+        arrivals::ArrivalCommand,
+        audit::AuditCommand,
+        command::Command,
+        holds::HoldCommand,
+        intake::IntakeCommand,
+        materials::{NewConcatenation, NewUpload},
+        nodes::DiskChange,
+        outcome::Outcome,
+        pipelines::PipelineCommand,
+        recovery::RecoveryCommand,
+        retention::RetentionCommand,
+        runs::NewRun,
+        s3::S3Command,
+        shares::ShareCommand,
+        sources::SourceCommand,
+        spaces::{SpaceCommand, WebhookStep},
+        worklist::WorklistCommand,
     },
-    nodes::disks::DiskChange,
-    outcome::Outcome,
-    pipelines::commands::PipelineCommand,
-    recovery::commands::RecoveryCommand,
-    retention::commands::RetentionCommand,
-    runs::commands::NewRun,
-    s3::commands::S3Command,
-    shares::commands::ShareCommand,
-    sources::commands::SourceCommand,
-    spaces::records::CaseOrSpace,
-    spaces::{commands::SpaceCommand, webhooks::apply::WebhookStep},
-    worklist::commands::WorklistCommand,
+    records::{materials::spec::MaterialSpec, spaces::CaseOrSpace},
 };
 use microtome_proto::{
-    MaterialId, hold::ChangePlaceHold, hold::PatchHold, node::Scheduling, share::S3Access, webhook::origin_of,
+    MaterialId,
+    hold::{ChangePlaceHold, PatchHold},
+    node::Scheduling,
+    share::S3Access,
+    webhook::origin_of,
 };
 use serde_json::json;
 

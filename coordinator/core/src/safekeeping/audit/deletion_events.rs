@@ -6,7 +6,7 @@ use super::events::{
     AuditEvent,
     Coverage::{self, Entry, Exempt, OwnEntries},
 };
-use crate::{deletions::commands::DeletionCommand, outcome::Outcome};
+use crate::data::commands::{deletions::DeletionCommand, outcome::Outcome};
 use microtome_proto::wording::period;
 
 pub(super) fn of_deletion(command: &DeletionCommand, outcome: &Outcome) -> Coverage<'static> {

@@ -1,7 +1,7 @@
 //! The events of the audit log, and the ways in which a command can get them.
 
 use super::run_inputs::RunStep;
-use crate::outcome::Outcome;
+use crate::data::commands::outcome::Outcome;
 use microtome_proto::RunId;
 use std::{borrow::Cow, fmt::Display};
 

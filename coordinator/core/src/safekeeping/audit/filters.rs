@@ -12,18 +12,21 @@ use super::{
     whereabouts::Whereabouts,
 };
 use crate::{
-    accounts::{
-        case_numbers::cases_with_number,
-        records::{Teams, Users},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{Teams, Users},
+            materials::Materials,
+            spaces::Spaces,
+        },
+        state::reader::{StateReader, TableReader as _},
+        wording::some_of::some_of,
     },
-    materials::{
-        records::Materials,
-        same_bytes::{hash_of, same_bytes},
+    laboratory::cases::numbers::cases_with_number,
+    storage::{
+        materials::same_bytes::{hash_of, same_bytes},
+        nodes::snapshot::ClusterSnapshot,
     },
-    some_of::some_of,
-    spaces::records::Spaces,
-    state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     CaseId, MaterialId, UserId,
@@ -323,7 +326,7 @@ impl AuditFilters {
         Ok(notes)
     }
 
-    pub(super) fn select(&self, entry: &ChainedEntry) -> bool {
+    pub(crate) fn select(&self, entry: &ChainedEntry) -> bool {
         self.user.as_ref().is_none_or(|user| user.is_user_of(entry))
             && self.object.as_ref().is_none_or(|object| object.is_object_of(entry) || object.is_covered_by(entry))
             && self.case.as_ref().is_none_or(|case| case.is_case_of(entry) || case.is_covered_by(entry))

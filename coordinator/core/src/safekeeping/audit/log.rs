@@ -1,18 +1,16 @@
 //! Appends entries to the audit log and to its hash chain.
 
-use super::{
-    events::AuditEvent,
-    names::Names,
-    records::{Audit, AuditChain, AuditRecord, ChainRecord},
-};
+use super::{events::AuditEvent, names::Names};
 use crate::{
-    cluster::id_allocation::meta,
-    command::Actor,
-    old_data::since,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            actor::Actor,
+            audit::{Audit, AuditChain, AuditRecord, ChainRecord},
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
+    storage::cluster::id_allocation::meta,
 };
 use microtome_proto::{
     Timestamp,

@@ -3,23 +3,19 @@
 //! [`command_events`] says what each command adds, [`log`] chains and stores the entries, and [`files`] moves the
 //! oldest ones out of the cluster state.
 
-pub mod accesses;
 mod account_events;
 pub mod actions;
-pub mod apply;
+pub(crate) mod audit_file;
 pub mod command_events;
-pub mod commands;
 mod deletion_events;
 pub mod events;
-pub mod files;
 pub mod filters;
 pub mod log;
 mod name_index;
 mod named_material;
-mod names;
+pub(crate) mod names;
 pub mod reads;
-pub mod records;
+pub(crate) mod recording;
 pub mod run_inputs;
 mod site_events;
-pub mod views;
 mod whereabouts;

@@ -3,17 +3,16 @@
 //! Most files keep their name and case, which each of their entries then has. Only the others are indexed, so an upload
 //! costs nothing here. The index outlives the files, so it has hashes instead of their names.
 
-use super::{
-    named_material::NamedMaterial,
-    names::Names,
-    records::{AuditChain, AuditNames},
-};
-use crate::{
-    accounts::records::Cases,
-    materials::records::Materials,
+use super::{named_material::NamedMaterial, names::Names};
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{
+        audit::{AuditChain, AuditNames},
+        cases::Cases,
+        materials::Materials,
+    },
     state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+        reader::{StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };

@@ -1,8 +1,9 @@
 //! Reads only the names of a stored material. One command needs them three times, and the whole record takes far longer.
 
-use crate::{
-    materials::{records::Materials, spec::StoredPlace},
-    state::reader::{StateError, StateReader, decode_part, stored_key},
+use crate::data::{
+    encoding::stored_records::{StateError, decode_part, stored_key},
+    records::materials::{Materials, spec::StoredPlace},
+    state::reader::StateReader,
 };
 use microtome_proto::{MaterialId, material::Origin};
 use serde::{Deserialize, de::IgnoredAny};

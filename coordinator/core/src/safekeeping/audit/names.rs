@@ -1,29 +1,29 @@
 //! Finds the names for the ids in an entry. They are stored with it, so that they outlive what they name.
 
-use super::{
-    named_material::NamedMaterial,
-    reads::PLACE_SEPARATOR,
-    records::{Audit, AuditRecord},
-};
+use super::{named_material::NamedMaterial, reads::PLACE_SEPARATOR};
 use crate::{
-    accounts::records::CaseRecord,
-    accounts::{
-        owners::subject_name,
-        records::{Cases, Teams, Users},
+    data::{
+        encoding::stored_records::{StateError, Table, decode_record},
+        records::{
+            accounts::{Teams, Users},
+            audit::{Audit, AuditRecord},
+            batches::Batches,
+            cases::{CaseRecord, Cases},
+            cluster::Meta,
+            deletions::KeptCases,
+            nodes::Nodes,
+            runs::Runs,
+            schedules::Schedules,
+            shares::{ShareRecord, Shares},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
-    batches::records::Batches,
-    cluster::records::Meta,
-    deletions::records::KeptCases,
-    erasure::ERASED,
-    nodes::records::Nodes,
-    old_data::since,
-    runs::records::Runs,
-    schedules::records::Schedules,
-    shares::records::{ShareRecord, Shares},
-    state::{
-        reader::{StateError, StateReader, Table, TableReader as _, decode_record},
-        transaction::StateTransaction,
-    },
+    people::owners::subject_name,
+    safekeeping::erasure::ERASED,
 };
 use microtome_proto::{
     MaterialId, RunId, ShareId, UserId, audit::ChainedEntry, protocol::NUMBERS_OF_READ_CASES, share::ShareTarget,
@@ -35,7 +35,7 @@ const RECENT_ENTRIES: usize = 2_000;
 /// The actions whose details have ids of users or teams.
 const MEMBERSHIP_ACTIONS: [&str; 5] = ["set_member", "remove_member", "describe_space", "invite", "accept_invitation"];
 
-pub(super) struct Names<'a> {
+pub(crate) struct Names<'a> {
     now: &'a dyn StateReader,
     /// The state before the command that is being applied, which may have deleted the object.
     before: Option<&'a dyn StateReader>,
@@ -47,11 +47,11 @@ impl<'a> Names<'a> {
     }
 
     /// For entries that were stored without names.
-    pub(super) fn current(view: &'a dyn StateReader) -> Self {
+    pub(crate) fn current(view: &'a dyn StateReader) -> Self {
         Self { now: view, before: None }
     }
 
-    pub(super) fn add_to(&self, entry: &mut ChainedEntry) -> Result<(), StateError> {
+    pub(crate) fn add_to(&self, entry: &mut ChainedEntry) -> Result<(), StateError> {
         entry.by_name = self.of_actor(&entry.by)?;
         let object = entry.object.clone();
         if entry.act.ends_with("_space") {

@@ -3,35 +3,25 @@
 //! An entry for a list or table has the places that it covers as its object, such as `case-1, space:lab`.
 
 use super::{events::AuditEvent, log::append};
-use crate::{
-    batches::records::RunsByBatch,
-    command::Actor,
-    materials::records::Materials,
-    runs::records::Runs,
+use crate::data::{
+    commands::audit::Read,
+    encoding::{key_encoding, stored_records::StateError},
+    records::{batches::RunsByBatch, materials::Materials, runs::Runs},
     state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+        reader::{StateReader, TableReader as _},
         transaction::StateTransaction,
     },
 };
 use microtome_proto::{BatchId, CaseId, MaterialId, Timestamp, material::StorageOptions};
-use serde::{Deserialize, Serialize};
 use std::collections::BTreeSet;
 
 pub const PLACE_SEPARATOR: &str = ", ";
+
 pub const REFUSE_LOGIN: &str = "refuse_login";
+
 pub(super) const SPACE_PREFIX: &str = "space:";
 
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Read {
-    pub at: Timestamp,
-    pub by: Actor,
-    pub action: String,
-    pub object: String,
-    pub detail: String,
-}
-
-pub(super) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, reads: &[Read]) -> Result<(), StateError> {
+pub(crate) fn record(txn: &mut StateTransaction<'_>, at: Timestamp, reads: &[Read]) -> Result<(), StateError> {
     for read in reads {
         let event = AuditEvent::new(read.action.clone(), &read.object).with(&read.detail);
         append(txn, read.at.min(at), read.by.clone(), event)?;

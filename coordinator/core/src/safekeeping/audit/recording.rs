@@ -1,24 +1,24 @@
-//! Writes the entries for an applied command, and applies the log's own commands.
+//! Writes the entries for an applied command.
 
 use super::{
     account_events::rank_of_new_user,
     command_events::coverage,
-    commands::AuditCommand,
     events::{AuditEvent, Coverage},
-    files,
     log::{append, automatic},
-    name_index, reads, run_inputs,
+    name_index, run_inputs,
 };
 use crate::{
-    apply_error::ApplyResult,
-    cluster::id_allocation::meta,
-    command::{Command, Proposal},
-    materials::records::Materials,
-    old_data::{audit_entries::chain_older_entries, since},
-    outcome::Outcome,
-    state::{reader::StateError, transaction::StateTransaction},
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::materials::Materials,
+        state::{since, transaction::StateTransaction},
+    },
+    storage::cluster::id_allocation::meta,
 };
-use microtome_proto::Timestamp;
 
 /// Adds the entries for a command whose changes are in `txn`.
 pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcome: &Outcome) -> Result<(), StateError> {
@@ -57,14 +57,4 @@ pub(crate) fn record(txn: &mut StateTransaction<'_>, proposal: &Proposal, outcom
         Command::CreateMaterial(_) | Command::RecordAccesses { .. } | Command::SetAttributes(_) => Ok(()),
         _ => name_index::update(txn),
     }
-}
-
-pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, command: &AuditCommand) -> ApplyResult {
-    match command {
-        AuditCommand::ChainOlderEntries { older } => chain_older_entries(txn, at, older)?,
-        AuditCommand::MoveToFile { file } => files::move_entries(txn, at, file)?,
-        AuditCommand::ContinueFolder => run_inputs::continue_folder(txn)?,
-        AuditCommand::RecordReads { reads } => reads::record(txn, at, reads)?,
-    }
-    Ok(Outcome::Done)
 }

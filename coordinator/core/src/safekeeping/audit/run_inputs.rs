@@ -1,24 +1,22 @@
 //! Adds what runs do to the histories of their inputs. Batches, schedules and TES tasks all read through runs.
 
-use super::{
-    events::AuditEvent,
-    log::append,
-    records::{FolderEntries, Submitters, UnfinishedFolders},
-};
+use super::{events::AuditEvent, log::append};
 use crate::{
-    accounts::owners::user_of,
-    batches::records::Batches,
-    command::Actor,
-    materials::records::Materials,
-    outcome::Outcome,
-    runs::records::{RunRecord, Runs},
-    schedules::records::Schedules,
-    spaces::records::FilesByKey,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::outcome::Outcome,
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            actor::Actor,
+            audit::{FolderEntries, Submitters, UnfinishedFolders},
+            batches::Batches,
+            materials::Materials,
+            runs::{RunRecord, Runs},
+            schedules::Schedules,
+            space_files::FilesByKey,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
+    people::owners::user_of,
 };
 use microtome_proto::{MaterialId, RunId, Timestamp, pipeline::INSTALL, run::RunState};
 use std::collections::BTreeSet;
@@ -144,7 +142,7 @@ fn describe(txn: &StateTransaction<'_>, id: &RunId, run: &RunRecord) -> Result<(
     Ok((by, detail))
 }
 
-pub(super) fn continue_folder(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
+pub(crate) fn continue_folder(txn: &mut StateTransaction<'_>) -> Result<(), StateError> {
     let Some((key, folder)) = txn.scan_records::<UnfinishedFolders>(&[], None).next().transpose()? else {
         return Ok(());
     };

@@ -4,7 +4,7 @@ use super::events::{
     AuditEvent,
     Coverage::{self, Entry, Exempt, Unchanged},
 };
-use crate::{second_sites::commands::SiteCommand, standby::commands::StandbyCommand};
+use crate::data::commands::{second_sites::SiteCommand, standby::StandbyCommand};
 use microtome_proto::{
     ClusterId,
     copies::{CopiedItem, CopiedWork},

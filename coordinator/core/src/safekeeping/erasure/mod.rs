@@ -1,11 +1,9 @@
 //! Erases a patient's data. That is a deletion for good, which also takes the texts that a deletion leaves behind.
 //!
-//! Each table [declares](crate::state::participation::Participation::erasure) what becomes of its records.
+//! Each table [declares](crate::data::encoding::participation::Participation::erasure) what becomes of its records.
 
-pub(crate) mod apply;
 mod patients;
 pub mod receipt;
-mod runs;
 pub mod scope;
 
 /// Takes the place of a name.

@@ -2,12 +2,12 @@
 
 use super::scope::Scope;
 use crate::{
-    attributes::records::EarlierValues,
-    deletions::records::KeptCases,
-    intake::records::Announcements,
-    materials::records::Materials,
-    search::patients::{id_of_series, mark_of},
-    state::reader::{StateError, StateReader, Table as _, TableReader as _, decode_record},
+    data::{
+        encoding::stored_records::{StateError, Table as _, decode_record},
+        records::{attributes::EarlierValues, deletions::KeptCases, intake::Announcements, materials::Materials},
+        state::reader::{StateReader, TableReader as _},
+    },
+    laboratory::search::patients::{id_of_series, mark_of},
 };
 use memchr::memmem::Finder;
 use microtome_proto::{CaseId, MaterialId};

@@ -2,23 +2,27 @@
 
 use super::{patients::Patients, scope::Scope};
 use crate::{
-    accounts::records::Cases,
-    cluster::records::Meta,
-    deletions::records::{KeptIds, KeptInPlace},
-    materials::{
-        records::Materials,
-        same_bytes::{hash_of, same_bytes},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cases::Cases,
+            cluster::Meta,
+            deletions::{KeptIds, KeptInPlace},
+            materials::Materials,
+            nodes::Nodes,
+            runs::Runs,
+            spaces::CaseOrSpace,
+        },
+        state::reader::{StateReader, TableReader as _},
+        wording::{some_of::some_of, time_in_words::time},
     },
-    nodes::records::Nodes,
-    results::dependents::runs_on,
-    runs::records::Runs,
-    second_sites::records::all_sites,
-    some_of::some_of,
-    spaces::records::CaseOrSpace,
-    standby::records::role,
-    state::reader::{StateError, StateReader, TableReader as _},
-    time_in_words::time,
-    view_context::ClusterSnapshot,
+    laboratory::listing::runs_on::runs_on,
+    safekeeping::second_sites::lookup::all_sites,
+    storage::{
+        cluster::role::role,
+        materials::same_bytes::{hash_of, same_bytes},
+        nodes::snapshot::ClusterSnapshot,
+    },
 };
 use microtome_proto::{
     MaterialId, NodeId, Timestamp,

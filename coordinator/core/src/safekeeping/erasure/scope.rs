@@ -1,25 +1,26 @@
 //! Finds all that an erasure takes, and the holds that forbid it.
 
 use crate::{
-    accounts::records::{Cases, MaterialsByCase},
-    arrivals::records::FormerIds,
-    cluster::records::Meta,
-    deletions::{cases::kept_files, records::KeptCases},
-    holds::records::PlaceHolds,
-    listing::pagination::PresentError,
-    materials::{
-        records::{MaterialRecord, Materials},
-        tombstones::DeletedMaterials,
+    compute::results::dependents::Dependents,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            arrivals::FormerIds,
+            cases::{Cases, MaterialsByCase},
+            cluster::Meta,
+            deletions::KeptCases,
+            holds::PlaceHolds,
+            materials::{MaterialRecord, Materials},
+            runs::{DeletedInputs, Derivation},
+            spaces::CaseOrSpace,
+            tombstones::DeletedMaterials,
+        },
+        state::{
+            pagination::PresentError,
+            reader::{StateReader, TableReader as _},
+        },
     },
-    results::{
-        dependents::Dependents,
-        sources::{DeletedInputs, Derivation},
-    },
-    spaces::records::CaseOrSpace,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+    storage::trash::kept_cases::kept_files,
 };
 use microtome_proto::{CaseId, Code, MaterialId, Problem, TeamId, Timestamp, erasure::Erase};
 use std::collections::{BTreeMap, BTreeSet};

@@ -1,24 +1,23 @@
 //! Gives files the claims of their places.
 
-use super::{
-    places,
-    records::{Claim, HoldRecord, PlaceHolds},
-};
+use super::places;
 use crate::{
-    apply_error::ApplyError,
-    materials::{
-        records::{MaterialRecord, Materials},
-        write_record::store_material_alone,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            holds::PlaceHolds,
+            materials::{
+                MaterialRecord,
+                holds::{Claim, HoldRecord},
+            },
+            runs::Runs,
+            spaces::CaseOrSpace,
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    runs::records::Runs,
-    spaces::records::CaseOrSpace,
-    standby::records::is_standby,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
-    },
+    storage::cluster::role::is_standby,
 };
-use microtome_proto::{MaterialId, Timestamp};
+use microtome_proto::MaterialId;
 
 /// Gives a file that is about to be stored the claims of the places from which and to which it goes.
 pub(crate) fn update(
@@ -90,16 +89,4 @@ pub(crate) fn inherit(
         set(file, &claim.place, txn.get_record::<PlaceHolds>(&claim.place)?);
     }
     Ok(())
-}
-
-/// Brings a stored file's claims in step with the holds of their places, and of its own.
-pub(crate) fn refresh(txn: &mut StateTransaction<'_>, at: Timestamp, id: &MaterialId) -> Result<(), ApplyError> {
-    let Some(before) = txn.get_record::<Materials>(id)? else { return Ok(()) };
-    let mut after = before.clone();
-    inherit(txn, &mut after, &before)?;
-    update(txn, id, Some(&before), &mut after)?;
-    if after == before {
-        return Ok(());
-    }
-    store_material_alone(txn, at, id, Some(&before), after)
 }

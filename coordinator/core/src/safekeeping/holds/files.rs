@@ -1,21 +1,19 @@
 //! Sets and releases the hold of a single file, also in the trash.
 
-use crate::apply_error::ApplyError;
-use crate::materials::change::Change;
 use crate::{
-    accounts::cases::check_case_exists,
-    apply_error::{ApplyResult, reject},
-    materials::{
-        records::Materials,
-        write_record::{require_complete, store_material},
+    compute::{finished_files::require_complete, runs::files_in_use::used_by_runs},
+    data::{
+        commands::{
+            apply_error::{ApplyError, reject},
+            outcome::Outcome,
+        },
+        records::{materials::Materials, runs::Runs},
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    old_data::since,
-    outcome::Outcome,
-    retention::idle_expiry::used_by_runs,
-    runs::records::Runs,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::cases::apply::check_case_exists,
+    storage::materials::change::Change,
 };
-use microtome_proto::{Code, MaterialId, Timestamp, hold::PatchHold};
+use microtome_proto::{Code, MaterialId, hold::PatchHold};
 
 pub(crate) fn set(txn: &StateTransaction<'_>, id: &MaterialId, patch: &PatchHold) -> Result<Change, ApplyError> {
     let before = match txn.get_record::<Materials>(id)? {

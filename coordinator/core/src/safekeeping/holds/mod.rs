@@ -5,6 +5,4 @@
 
 pub(crate) mod claims;
 pub(crate) mod files;
-pub mod places;
-pub mod records;
-pub mod views;
+pub(crate) mod places;

@@ -1,27 +1,27 @@
 //! Puts a file's case into its description, and has the descriptions written again when the case changes.
 
+use super::descriptions::next_version;
 use crate::{
-    accounts::records::{Cases, CasesOfTeam, MaterialsByCase, Teams},
-    apply_error::ApplyResult,
-    cluster::records::Meta,
-    command::Command,
-    materials::{
-        records::MaterialRecord,
-        write_record::{require_material, store_material_alone},
+    data::{
+        commands::{command::Command, recovery::RecoveryCommand},
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::Teams,
+            cases::{Cases, CasesOfTeam},
+            cluster::Meta,
+            materials::MaterialRecord,
+            recovery::CasesToDescribe,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
-    old_data::since,
-    outcome::Outcome,
-    plan_context::PlanContext,
-    recovery::{commands::RecoveryCommand, descriptions::next_version},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        tables::table,
-        transaction::StateTransaction,
-    },
+    storage::nodes::plan_context::PlanContext,
 };
 use microtome_proto::{
-    CaseId, LastingId, TeamId, Timestamp,
+    LastingId, TeamId, Timestamp,
     portable_case::PortableCase,
     recovery::{MaterialDescription, VersionedDescription},
 };
@@ -31,25 +31,17 @@ use serde::{Deserialize, Serialize};
 const STEP: usize = 256;
 
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct DescribedCase {
+pub(crate) struct DescribedCase {
     pub(super) case: PortableCase,
-    /// See [`CaseRecord::version`](crate::accounts::records::CaseRecord::version).
+    /// See [`CaseRecord::version`](crate::data::records::cases::CaseRecord::version).
     pub(super) version: u64,
     pub(super) team_name: String,
     pub(super) team_identity: LastingId,
     pub(super) team_created_at: Timestamp,
 }
 
-table!(
-    /// Changed cases, each with the last of its files whose description has been renewed.
-    CasesToDescribe, 0x8d, CaseId => Option<u64>,
-    |id| key_encoding::numbered(id.as_str()), |bytes| key_encoding::exact(key_encoding::take_id(bytes)),
-    deleted_with: Nothing("it goes when its work is done"), events: NOT_SHOWN, search: NOT_SEARCHED,
-    recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER, erasure: NO_PATIENT_DATA,
-);
-
 impl DescribedCase {
-    pub(super) fn of(description: &MaterialDescription) -> Option<Self> {
+    pub(crate) fn of(description: &MaterialDescription) -> Option<Self> {
         serde_json::from_str(description.embedded.case.as_ref()?).ok()
     }
 }
@@ -135,32 +127,4 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Option<Command> {
         return None;
     }
     Some(Command::Recovery(RecoveryCommand::DescribeCases { records: STEP }))
-}
-
-/// Raises the versions of the next files, which makes nodes and archives fetch their descriptions.
-pub(super) fn renew(txn: &mut StateTransaction<'_>, at: Timestamp, mut records: usize) -> ApplyResult {
-    for (case, last) in txn.scan_records::<CasesToDescribe>(&[], None).take(records).collect::<Result<Vec<_>, _>>()? {
-        let prefix = key_encoding::numbered(case.as_str());
-        let after = last.map(|sequence| (case.clone(), sequence));
-        let files: Vec<_> =
-            txn.scan_records::<MaterialsByCase>(&prefix, after.as_ref()).take(records).collect::<Result<_, _>>()?;
-        for ((_, sequence), id) in files {
-            let before = require_material(txn, &id)?;
-            let description_version = next_version(at, before.description_version);
-            store_material_alone(
-                txn,
-                at,
-                &id,
-                Some(&before),
-                MaterialRecord { description_version, ..before.clone() },
-            )?;
-            records -= 1;
-            if records == 0 {
-                txn.put::<CasesToDescribe>(&case, &Some(sequence))?;
-                return Ok(Outcome::Done);
-            }
-        }
-        txn.remove::<CasesToDescribe>(&case);
-    }
-    Ok(Outcome::Done)
 }

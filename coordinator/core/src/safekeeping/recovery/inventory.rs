@@ -5,27 +5,27 @@
 //! Unknown replicas are kept, because the state may have been restored from a backup.
 //!
 //! The inventory must not predate the node's latest assignment, see
-//! [`crate::nodes::observations::Observations::inventory_started`].
+//! [`crate::storage::nodes::observations::Observations::inventory_started`].
 
-use super::{
-    apply::with_inventory_entry,
-    classification::is_last_replica,
-    records::{IncomingReplicas, ReplicaRecord, ReplicasByNode},
-};
 use crate::{
-    cluster::records::Meta,
-    command::Command,
-    materials::{
-        records::{MaterialRecord, Materials},
-        tombstones::{DeletedMaterials, DeletedRecord},
+    data::{
+        commands::{command::Command, recovery::RecoveryCommand},
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cluster::Meta,
+            materials::{
+                MaterialRecord, Materials,
+                replicas::{IncomingReplicas, ReplicaRecord, ReplicasByNode},
+            },
+            tombstones::{DeletedMaterials, DeletedRecord},
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    recovery::commands::RecoveryCommand,
-    retention::idle_expiry::touch_before_removal,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    safekeeping::retention::idle_expiry::touch_before_removal,
+    storage::{
+        nodes::snapshot::ClusterSnapshot,
+        replicas::{changes::with_inventory_entry, classification::is_last_replica},
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     Generation, MaterialId, NodeId, Timestamp,

@@ -2,19 +2,20 @@
 
 use super::described_cases::DescribedCase;
 use crate::{
-    accounts::{
-        case_numbers::cases_with_number,
-        portable::write_case,
-        records::{CaseRecord, Cases, TeamRecord, Teams, Users},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            accounts::{TeamRecord, Teams, Users},
+            cases::{CaseRecord, Cases},
+            cluster::{Meta, MetaRecord},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    cluster::{
-        id_allocation::{meta, next_counter},
-        records::{Meta, MetaRecord},
-    },
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
+    laboratory::cases::{numbers::cases_with_number, portable::write_case},
+    storage::cluster::id_allocation::{meta, next_counter},
 };
 use microtome_proto::{
     CaseId, TeamId, Timestamp, UserId,
@@ -26,7 +27,7 @@ use std::collections::BTreeMap;
 const NUMBER_MAX: u64 = 1 << 40;
 
 /// Creates or updates the described case, and returns its id in this state. `None` if it was deleted.
-pub(super) fn recover(
+pub(crate) fn recover(
     txn: &mut StateTransaction<'_>,
     former_id: &CaseId,
     mut found: DescribedCase,

@@ -17,16 +17,18 @@
 //!
 //! Nodes report the age of a read, so their clocks do not matter. The coordinators' clocks do, as for expiry by date.
 
-use super::{commands::RetentionCommand, lifetime::Lifetime};
+use super::lifetime::Lifetime;
 use crate::{
-    command::Command,
-    materials::records::{MaterialRecord, Materials},
-    nodes::status::NodeStatus,
-    runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        commands::{command::Command, retention::RetentionCommand},
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, Materials},
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::nodes::status::NodeStatus,
 };
-use microtome_proto::{MaterialId, RunId, Timestamp, internal::ReadsReport, node::Availability};
-use std::collections::{BTreeMap, BTreeSet};
+use microtome_proto::{MaterialId, Timestamp, internal::ReadsReport, node::Availability};
+use std::collections::BTreeMap;
 
 /// Returns the reads in a heartbeat received at `at` that the state does not cover yet. Ignores materials without an
 /// idle timeout.
@@ -74,34 +76,6 @@ pub fn touch_before_removal<'m>(
         }
     }
     Ok((!reads.is_empty()).then_some(Command::Retention(RetentionCommand::RecordReads { reads })))
-}
-
-/// Returns the materials that unfinished runs read or have created.
-///
-/// # Errors
-/// Fails if the state cannot be read.
-pub fn used_by_runs<V: StateReader + ?Sized>(view: &V) -> Result<BTreeSet<MaterialId>, StateError> {
-    let mut used = BTreeSet::new();
-    for run in unfinished_runs(view) {
-        let Some(record) = view.get_record::<Runs>(&run?)? else { continue };
-        for part in record.shards() {
-            // A shard's outputs are needed until they are merged.
-            let outputs = view.get_record::<Runs>(part)?.map(|part| part.outputs).unwrap_or_default();
-            used.extend(outputs.into_iter().map(|output| output.material));
-        }
-        let databases = record.options.databases.into_iter().map(|file| file.material);
-        used.extend(record.inputs.into_iter().chain(record.created_materials).chain(databases));
-    }
-    Ok(used)
-}
-
-/// Returns all unfinished runs.
-pub(crate) fn unfinished_runs<V: StateReader + ?Sized>(
-    view: &V,
-) -> impl Iterator<Item = Result<RunId, StateError>> + '_ {
-    let waiting = view.scan_keys::<WaitingRuns>(&[], None).map(|key| key.map(|(_, run)| run));
-    let assigned = view.scan_keys::<RunsOnNode>(&[], None).map(|key| key.map(|(_, run)| run));
-    waiting.chain(assigned).chain(view.scan_keys::<SuspendedRuns>(&[], None))
 }
 
 /// Checks a material whose deadline has passed against the reports of its holders.

@@ -1,10 +1,15 @@
 //! When a file ends: by its own expiry, by the periods of its place, or with its time in the trash.
 
-use super::place_periods::Periods;
 use crate::{
-    materials::{records::MaterialRecord, state::FileState},
-    spaces::records::CaseOrSpace,
-    state::reader::{StateError, StateReader},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, state::FileState},
+            spaces::CaseOrSpace,
+        },
+        state::reader::StateReader,
+    },
+    laboratory::periods::Periods,
 };
 use microtome_proto::Timestamp;
 

@@ -3,11 +3,7 @@
 //! The planner proposes an expiry, and `apply` checks again that it is due. An extension, a read or a run that is
 //! committed in between therefore keeps the material.
 
-pub mod apply;
-pub mod commands;
 pub mod idle_expiry;
 pub mod lifetime;
 pub mod place_periods;
 pub mod plan;
-pub mod records;
-pub mod reported_reads;

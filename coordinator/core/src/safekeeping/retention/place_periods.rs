@@ -3,100 +3,30 @@
 //! No file's record has a copy of them. The index only says when to look: after a change of a period it catches up in
 //! small steps, and an expiry asks the place itself.
 
-use super::{commands::RetentionCommand, lifetime::Lifetime};
+use super::lifetime::Lifetime;
 use crate::{
-    accounts::records::Cases,
-    command::Command,
-    holds::places::files_in,
-    materials::records::{MaterialRecord, Materials},
-    old_data::since,
-    spaces::records::{CaseOrSpace, Spaces},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        tables::table,
-        transaction::StateTransaction,
+    data::{
+        commands::{command::Command, retention::RetentionCommand},
+        encoding::stored_records::StateError,
+        records::{
+            cases::Cases,
+            materials::{MaterialRecord, Materials},
+            retention::{ChangedPeriods, EndsWithPlace, ExpiringWithPlace},
+            spaces::{CaseOrSpace, Spaces},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            since,
+            transaction::StateTransaction,
+        },
     },
+    laboratory::periods::Periods,
+    safekeeping::files_in_place::files_in,
 };
-use microtome_proto::{MaterialId, Timestamp, material::StorageOptions, space::PeriodsSetAt};
+use microtome_proto::{MaterialId, Timestamp, material::StorageOptions};
 
 /// Number of files that one command indexes again.
 const STEP: usize = 1_000;
-
-table!(
-    /// Index: the files that a period of their place will end, by that time.
-    ExpiringWithPlace, 0xa9, (Timestamp, MaterialId) => (),
-    |key| [key_encoding::time(key.0), key_encoding::material(&key.1)].concat(),
-    |bytes| {
-        let (at, rest) = key_encoding::take_time(bytes)?;
-        Some((at, key_encoding::exact(key_encoding::take_material(rest))?))
-    },
-    index_of: Materials,
-);
-table!(
-    /// Index: the time under which [`ExpiringWithPlace`] has a file. Its record alone does not tell.
-    EndsWithPlace, 0xaa, MaterialId => Timestamp, |id| key_encoding::material(id),
-    |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
-    index_of: Materials,
-);
-table!(
-    /// Places whose periods have changed, each with the last of its files that has been indexed again.
-    ChangedPeriods, 0xab, CaseOrSpace => Option<u64>, |place| place.encode(),
-    |bytes| key_encoding::exact(CaseOrSpace::take(bytes)),
-    deleted_with: Nothing("it goes when its work is done"),
-    events: NOT_SHOWN,
-    search: NOT_SEARCHED,
-    recovery: MADE_ANEW,
-    second_site: OF_THIS_CLUSTER,
-    erasure: NO_PATIENT_DATA,
-);
-
-#[derive(Debug, Default, PartialEq, Eq)]
-pub(crate) struct Periods {
-    pub(crate) period_s: Option<u64>,
-    pub(crate) idle_s: Option<u64>,
-    pub(crate) set_at: PeriodsSetAt,
-}
-
-impl Periods {
-    pub(crate) fn of<V: StateReader + ?Sized>(view: &V, place: &CaseOrSpace) -> Result<Self, StateError> {
-        let periods = match place {
-            CaseOrSpace::Case(id) => view.get_record::<Cases>(id)?.map(|case| Self {
-                period_s: case.expires_in_s,
-                idle_s: case.idle_expires_in_s,
-                set_at: case.periods_set_at,
-            }),
-            CaseOrSpace::Space(name) => view.get_record::<Spaces>(name)?.map(|space| Self {
-                period_s: space.settings.expires_in_s,
-                idle_s: space.settings.idle_expires_in_s,
-                set_at: space.periods_set_at,
-            }),
-        };
-        Ok(periods.unwrap_or_default())
-    }
-}
-
-/// Returns when a place's periods count from, once they are these. Call it before the place is stored.
-pub(crate) fn set_at(
-    txn: &StateTransaction<'_>,
-    at: Timestamp,
-    place: &CaseOrSpace,
-    period_s: Option<u64>,
-    idle_s: Option<u64>,
-) -> Result<PeriodsSetAt, StateError> {
-    let before = Periods::of(txn, place)?;
-    let mut set_at = before.set_at;
-    if !since::has_one_trash(txn)? {
-        return Ok(set_at);
-    }
-    if period_s != before.period_s {
-        set_at.period = Some(at);
-    }
-    if idle_s != before.idle_s {
-        set_at.idle = Some(at);
-    }
-    Ok(set_at)
-}
 
 /// Adds the expiry that a file with these terms would get from its place if it arrived at this time.
 pub fn fill_in(view: &dyn StateReader, at: Timestamp, terms: &mut StorageOptions) -> Result<(), StateError> {
@@ -174,7 +104,7 @@ pub(super) fn plan(view: &dyn StateReader) -> Result<Option<Command>, StateError
 }
 
 /// Indexes the next files of the queued places again.
-pub(super) fn catch_up(txn: &mut StateTransaction<'_>, mut records: usize) -> Result<(), StateError> {
+pub(crate) fn catch_up(txn: &mut StateTransaction<'_>, mut records: usize) -> Result<(), StateError> {
     for (place, last) in txn.scan_records::<ChangedPeriods>(&[], None).take(records).collect::<Result<Vec<_>, _>>()? {
         for (sequence, id) in files_in(txn, &place, last, records)? {
             let file = txn.get_record::<Materials>(&id)?;

@@ -1,19 +1,23 @@
-//! Plans expiry and records the reads that prevent it, see [`idle_expiry`](super::idle_expiry).
+//! Plans expiry and records the reads that prevent it, see [`idle_expiry`](crate::safekeeping::retention::idle_expiry).
 
 use super::{
-    commands::RetentionCommand,
-    idle_expiry::{ExpiryCheck, extends_lifetime, used_by_runs},
+    idle_expiry::{ExpiryCheck, extends_lifetime},
     lifetime::Lifetime,
-    place_periods::{self, ExpiringWithPlace},
-    records::MaterialsByExpiry,
+    place_periods,
 };
 use crate::{
-    cluster::records::Meta,
-    command::Command,
-    materials::records::Materials,
-    plan_context::PlanContext,
-    standby::records::is_standby,
-    state::reader::{StateError, StateReader, TableReader as _},
+    compute::runs::files_in_use::used_by_runs,
+    data::{
+        commands::{command::Command, retention::RetentionCommand},
+        encoding::stored_records::StateError,
+        records::{
+            cluster::Meta,
+            materials::Materials,
+            retention::{ExpiringWithPlace, MaterialsByExpiry},
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::{cluster::role::is_standby, nodes::plan_context::PlanContext},
 };
 use microtome_proto::{MaterialId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};

@@ -4,18 +4,22 @@
 //! firewall. Times are on the leader's monotonic clock.
 
 use super::{CallReport, wording};
-use crate::nodes::{
-    observations::{HeartbeatTimeouts, Observations},
-    records::NodeRecord,
+use crate::{
+    data::records::nodes::NodeRecord,
+    storage::nodes::observations::{
+        HeartbeatTimeouts, Observations,
+        call_verdicts::{BrokenLink, CoordinatorReach, NOTHING_KNOWN, NodeReach, Verdicts},
+    },
 };
 use microtome_proto::{
     CoordinatorId, NodeId,
-    internal::calls::{CallFailure, FailedCall, REPORTED_MAX, address_of, host_of},
+    internal::calls::{FailedCall, REPORTED_MAX, address_of, host_of},
 };
 use std::collections::{BTreeMap, BTreeSet};
 
 /// How long calls to a node must fail while its heartbeats arrive. That takes at least two.
 const NODE_FAILURE_MS: u64 = 1_500;
+
 /// A coordinator may seem to run for a few seconds after its end, until all have called it.
 const COORDINATOR_FAILURE_MS: u64 = 5_000;
 
@@ -38,72 +42,6 @@ pub struct CallFacts {
     pub nodes: Vec<(NodeId, NodeRecord)>,
     /// When the leader's last call to a node began, if the node has answered it.
     pub answers_ms: BTreeMap<NodeId, u64>,
-}
-
-/// A caller's failure to reach a server that runs.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct BrokenLink {
-    /// Such as `coordinator 1 on slides-1`.
-    pub caller: String,
-    pub address: String,
-    pub failure: CallFailure,
-}
-
-/// What calls have shown about a node.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct NodeReach {
-    /// Since when most coordinators cannot call it, although its heartbeats arrive.
-    pub uncallable_since_ms: Option<u64>,
-    /// The leader cannot reserve space on it.
-    pub is_cut_from_leader: bool,
-    /// It answers the leader, although its heartbeats are overdue.
-    pub answers_in_silence: bool,
-    /// The nodes that it cannot call.
-    pub cannot_call: BTreeSet<NodeId>,
-    /// The links to it.
-    pub broken: Vec<BrokenLink>,
-    /// The leader's last call, whether or not the node runs.
-    pub last_failure: Option<FailedCall>,
-}
-
-impl NodeReach {
-    pub(crate) fn uncallable_ms(&self, now_ms: u64) -> u64 {
-        self.uncallable_since_ms.map_or(0, |since_ms| now_ms.saturating_sub(since_ms))
-    }
-}
-
-/// What calls have shown about a coordinator.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct CoordinatorReach {
-    /// Since when some coordinator hears from it.
-    running_since_ms: Option<u64>,
-    /// The links to it.
-    pub broken: Vec<BrokenLink>,
-    /// The leader's last call, whether or not the coordinator runs.
-    pub last_failure: Option<FailedCall>,
-}
-
-/// The leader's conclusions.
-#[derive(Debug, Clone, Default, PartialEq, Eq)]
-pub struct Verdicts {
-    /// Without the nodes about which there is nothing to say.
-    pub(crate) nodes: BTreeMap<NodeId, NodeReach>,
-    pub(crate) coordinators: BTreeMap<CoordinatorId, CoordinatorReach>,
-}
-
-static NOTHING_KNOWN: NodeReach = NodeReach {
-    uncallable_since_ms: None,
-    is_cut_from_leader: false,
-    answers_in_silence: false,
-    cannot_call: BTreeSet::new(),
-    broken: Vec::new(),
-    last_failure: None,
-};
-
-impl Verdicts {
-    pub fn of_node(&self, node: &NodeId) -> &NodeReach {
-        self.nodes.get(node).unwrap_or(&NOTHING_KNOWN)
-    }
 }
 
 /// A failed call, with who has reported it and when.

@@ -1,6 +1,6 @@
 //! Words failed calls, with machine, port, direction and kind of failure.
 
-use super::verdicts::BrokenLink;
+use crate::storage::nodes::observations::call_verdicts::BrokenLink;
 use microtome_proto::{CoordinatorId, NodeId, internal::calls::host_of};
 use std::collections::BTreeMap;
 

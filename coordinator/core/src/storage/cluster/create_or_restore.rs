@@ -3,13 +3,12 @@
 //! A backup lacks later writes, so ids issued since then would be issued again. A restored state therefore advances its
 //! counters by a [margin](CounterMargins) larger than the number of ids that can have been issued.
 
-use super::records::{Meta, MetaRecord};
-use crate::state::{
-    reader::{StateChange, StateError, StateReader, TableReader as _, stored_key, stored_record},
-    tables::table,
+use crate::data::{
+    encoding::stored_records::{StateError, stored_key, stored_record},
+    records::cluster::{Founding, FoundingRecord, FoundingSource, Meta, MetaRecord},
+    state::reader::{StateChange, StateReader, TableReader as _},
 };
-use microtome_proto::{ClusterId, Timestamp};
-use serde::{Deserialize, Serialize};
+use microtome_proto::ClusterId;
 
 /// How many numbers are skipped, so that none is issued twice.
 #[derive(Debug, Clone, Copy)]
@@ -24,51 +23,6 @@ pub(crate) struct CounterMargins {
 
 /// More than can have been issued since a backup. Smaller for user-visible ids, to keep them short.
 const RESTORE_MARGINS: CounterMargins = CounterMargins { manual: 100_000, bulk: 100_000, internal: 1 << 36 };
-
-/// Origin of the cluster state.
-#[derive(Debug, Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(default)]
-pub struct FoundingRecord {
-    pub at: Option<Timestamp>,
-    pub from: FoundingSource,
-    /// Random value generated at each restore and sent with every message between coordinators. A coordinator that
-    /// still has the previous state is rejected and cannot outvote the others.
-    pub lineage: Option<String>,
-    /// Users up to this number are not in the state and may have existed.
-    pub users_skipped: u64,
-}
-
-impl FoundingRecord {
-    fn had_users(&self, meta: &MetaRecord) -> bool {
-        meta.user_last > self.users_skipped
-    }
-}
-
-/// The source from which a cluster state was created.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum FoundingSource {
-    /// A new cluster.
-    #[default]
-    New,
-    /// A backup.
-    Backup,
-    /// Only the cluster id. Materials are recovered from the nodes.
-    Nodes,
-    /// The log of the only surviving coordinator.
-    Survivor,
-    /// A source introduced by a later version.
-    #[serde(other)]
-    Other,
-}
-
-table!(
-    /// The single [`FoundingRecord`]. Empty in clusters founded before version 0.7.
-    Founding, b'1', () => FoundingRecord, |_key| Vec::new(), |bytes| bytes.is_empty().then_some(()),
-    deleted_with: Nothing("a cluster always has it"),
-    events: READ_ON_DEMAND, search: NOT_SEARCHED, recovery: MADE_ANEW, second_site: OF_THIS_CLUSTER,
-    erasure: NO_PATIENT_DATA,
-);
 
 /// Returns the founding record, or the default if there is none.
 ///
@@ -148,7 +102,7 @@ pub(crate) fn skip_numbers(meta: &mut MetaRecord, founding: FoundingRecord, marg
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::state::reader::MemoryState;
+    use crate::data::state::reader::MemoryState;
 
     fn found(before: &MemoryState) -> MemoryState {
         let cluster = ClusterId::from_random(7);

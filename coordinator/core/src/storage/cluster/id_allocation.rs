@@ -1,7 +1,8 @@
 //! Allocates ids and generations.
 
-use super::records::MetaRecord;
-use crate::state::{reader::StateError, transaction::StateTransaction};
+use crate::data::{
+    encoding::stored_records::StateError, records::cluster::MetaRecord, state::transaction::StateTransaction,
+};
 use microtome_proto::Generation;
 
 pub(crate) fn meta(txn: &StateTransaction<'_>) -> Result<MetaRecord, StateError> {

@@ -3,13 +3,18 @@
 //! The node needs all parts locally. Parts on other nodes are first cloned to it like any replica.
 
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    nodes::{
-        observations::{HeartbeatTimeouts, Observations},
-        status::{NodeStatus, NodeStatuses},
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, Materials},
+        state::reader::{StateReader, TableReader as _},
     },
-    placement::{room::Room, upload_target::NoCandidate},
-    state::reader::{StateError, StateReader, TableReader as _},
+    storage::{
+        nodes::{
+            observations::{HeartbeatTimeouts, Observations},
+            status::{NodeStatus, NodeStatuses},
+        },
+        placement::{room::Room, upload_target::NoCandidate},
+    },
 };
 use microtome_proto::{MaterialId, NodeId, node::Candidate};
 

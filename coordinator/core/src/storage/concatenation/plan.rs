@@ -8,14 +8,16 @@
 
 use super::node_choice::UploadParts;
 use crate::{
-    command::Command,
-    deletions::commands::DeletionCommand,
-    materials::records::{ConcatRole, MaterialRecord, Materials, PendingConcatenations},
-    nodes::status::NodeStatus,
-    placement::room::Room,
-    plan_context::PlanContext,
-    replicas::records::ReplicaRecord,
-    state::reader::{StateError, TableReader as _},
+    data::{
+        commands::{command::Command, deletions::DeletionCommand},
+        encoding::stored_records::StateError,
+        records::materials::{ConcatRole, MaterialRecord, Materials, PendingConcatenations, replicas::ReplicaRecord},
+        state::reader::TableReader as _,
+    },
+    storage::{
+        nodes::{plan_context::PlanContext, status::NodeStatus},
+        placement::room::Room,
+    },
 };
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
 

@@ -1,7 +1,6 @@
 //! What a rule has decided about one material. The rule only returns it, because storing it concerns most subjects.
 
-use super::records::MaterialRecord;
-use crate::outcome::Outcome;
+use crate::data::{commands::outcome::Outcome, records::materials::MaterialRecord};
 use microtome_proto::MaterialId;
 
 /// A command's answer, and the record that has to be stored before it is given.

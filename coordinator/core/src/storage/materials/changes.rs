@@ -1,101 +1,29 @@
-//! Creates and updates materials.
+//! Moves an upload, changes the name and population of a material, and allocates ids.
 
-use super::{
-    commands::NewUpload,
-    records::{ConcatRole, MaterialRecord, Materials},
-    spec::MaterialSpec,
-    tombstones::DeletedMaterials,
-    write_record::{require_material, store_material},
-};
-use crate::materials::change::Change;
-use crate::materials::write_record::store_change;
+use super::{change::Change, lookup::require_material};
 use crate::{
-    accounts::cases,
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::{meta, next_counter, next_generation},
-    idempotency::{RequestRecord, key_reused, previous_request},
-    nodes,
-    old_data::since,
-    outcome::Outcome,
-    replicas::records::ReplicaRecord,
-    runs, second_copies, spaces,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, reject},
+            outcome::Outcome,
+        },
+        encoding::stored_records::StateError,
+        records::{
+            materials::{Materials, replicas::ReplicaRecord},
+            tombstones::DeletedMaterials,
+        },
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
+    },
+    storage::{
+        cluster::id_allocation::{meta, next_counter, next_generation},
+        nodes,
     },
 };
 use microtome_proto::{
-    Code, Generation, MaterialId, NodeId, Timestamp,
-    limits::{MATERIAL_SIZE_MAX, NAME_LEN_MAX, POPULATION_MAX},
+    Code, Generation, MaterialId, NodeId,
+    limits::{NAME_LEN_MAX, POPULATION_MAX},
     material::ReplicaState,
 };
-
-pub(crate) fn create(txn: &mut StateTransaction<'_>, at: Timestamp, params: &NewUpload) -> ApplyResult {
-    let node = &params.node;
-    if let Some(earlier) = previous_request(txn, params.request.as_deref())? {
-        return repeated_outcome(txn, &earlier, params);
-    }
-    check_name(&params.spec.name)?;
-    check_population(params.spec.population)?;
-    if params.size > MATERIAL_SIZE_MAX {
-        return reject(
-            Code::TooLarge,
-            format!("{} bytes exceed the maximum size of a material, {MATERIAL_SIZE_MAX}", params.size),
-        );
-    }
-    cases::check_case_exists(txn, params.spec.terms.case.as_ref())?;
-    spaces::admit_and_publish::check_admission(
-        txn,
-        &params.spec.terms,
-        params.spec.owner.as_ref(),
-        if params.size_deferred { 0 } else { params.size },
-    )?;
-    nodes::apply::require_member(txn, node)?;
-    let (sequence, id) = next_material(txn, params.id.as_ref())?;
-    if let Some(origin) = &params.origin {
-        runs::apply::track_material(txn, origin, &id)?;
-    }
-    let generation = next_generation(txn)?;
-    let population = if params.partial { 1 } else { params.spec.population };
-    let spec = MaterialSpec { population, ..params.spec.clone() };
-    let record = MaterialRecord {
-        size: if params.size_deferred { 0 } else { params.size },
-        size_deferred: params.size_deferred,
-        is_single_request: params.is_single_request,
-        demands: params.demands.clone(),
-        awaits_second_copy: params.awaits_second_copy,
-        expected_blake3: params.expected_blake3.clone(),
-        origin: params.origin.clone(),
-        concat: params.partial.then_some(ConcatRole::Partial { taken_by: None }),
-        request: params.request.clone(),
-        s3_checksums: params.s3_checksums.clone(),
-        ..MaterialRecord::new(spec, sequence, at, ReplicaRecord::new(node, ReplicaState::Receiving, generation))
-    };
-    store_material(txn, at, &id, None, record)?;
-    if let Some(second) = &params.second_node {
-        store_change(second_copies::apply::assign(txn, at, &id, second)?, txn, at)?;
-    }
-    Ok(Outcome::Material { material: id, generation, existed: false })
-}
-
-/// Returns the outcome for a repeated request.
-fn repeated_outcome(txn: &StateTransaction<'_>, earlier: &RequestRecord, params: &NewUpload) -> ApplyResult {
-    let RequestRecord::Material(id) = earlier else { return key_reused() };
-    let record = require_material(txn, id)?;
-    if record.size_deferred != params.size_deferred
-        || (!params.size_deferred && record.size != params.size)
-        || record.origin != params.origin
-        || !record.matches(&params.spec, params.expected_blake3.as_deref())
-        || record.concat.is_some() != params.partial
-        || (params.partial && !record.is_partial())
-    {
-        return key_reused();
-    }
-    // A complete material has no upload assignment, so use any replica's generation.
-    let replica = record.uploaded_to().or_else(|| record.replicas.first());
-    let generation = replica.map_or(Generation(0), |replica| replica.generation);
-    Ok(Outcome::Material { material: id.clone(), generation, existed: true })
-}
 
 pub(crate) fn move_upload(
     txn: &mut StateTransaction<'_>,

@@ -1,20 +1,14 @@
-//! Tracks which uploads a node has yet to read, and records what they contain.
+//! Tracks which uploads a node has yet to read.
 
-use super::records::{MaterialRecord, Materials, MaterialsBySeries, PendingInspections};
 use crate::{
-    accounts::cases,
-    apply_error::ApplyResult,
-    cluster::id_allocation::meta,
-    intake,
-    materials::write_record::slide_in,
-    old_data::since,
-    outcome::Outcome,
-    state::{
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, MaterialsBySeries, PendingInspections},
+        state::{since, transaction::StateTransaction},
     },
+    storage::cluster::id_allocation::meta,
 };
-use microtome_proto::{MaterialId, internal::DicomSeries, material::Content};
+use microtome_proto::{MaterialId, material::Content};
 
 pub(crate) fn update_pending(
     txn: &mut StateTransaction<'_>,
@@ -48,44 +42,4 @@ pub fn is_pending(record: &MaterialRecord) -> bool {
 /// Returns the first protocol in which a pending material is in [`PendingInspections`].
 const fn queued_since(record: &MaterialRecord) -> u32 {
     if record.content.is_none() { since::INSPECTIONS } else { since::TISSUE_INSPECTIONS }
-}
-
-pub(crate) fn record_contents(
-    txn: &mut StateTransaction<'_>,
-    contents: &[(MaterialId, Content)],
-    shows_tissue: &[(MaterialId, bool)],
-    dicom: &[(MaterialId, DicomSeries)],
-) -> ApplyResult {
-    let protocol = meta(txn)?.protocol();
-    let is_awaited = |record: &MaterialRecord| {
-        is_pending(record) && (record.content.is_none() || protocol >= since::TISSUE_INSPECTIONS)
-    };
-    for (id, content) in contents {
-        if let Some(record) = txn.get_record::<Materials>(id)?.filter(is_awaited) {
-            let shows_tissue = shows_tissue.iter().find_map(|(other, shows)| (other == id).then_some(*shows));
-            let dicom = dicom.iter().find(|(other, _)| other == id).map(|(_, series)| Box::new(series.clone()));
-            if let Some(series) = &dicom {
-                txn.put::<MaterialsBySeries>(&(series.uid.clone(), id.clone()), &())?;
-            }
-            let is_new = record.content.is_none();
-            let record = MaterialRecord { content: Some(content.clone()), shows_tissue, dicom, ..record };
-            // No other index depends on the content.
-            txn.put::<Materials>(id, &record)?;
-            intake::apply::update_pending(txn, id, None, Some(&record).filter(|_| is_new))?;
-            // A recovered slide has arrived before its case was closed.
-            let is_recovered = record.intake.is_some()
-                && Some(record.created_at) < meta(txn)?.restored_at
-                && protocol >= since::DESCRIBED_CASES;
-            if is_new
-                && !is_recovered
-                && let Some(case) = slide_in(&record)
-            {
-                cases::reopen(txn, case)?;
-            }
-            if !is_awaited(&record) {
-                txn.remove::<PendingInspections>(id);
-            }
-        }
-    }
-    Ok(Outcome::Done)
 }

@@ -1,12 +1,9 @@
 //! Finds further uploads of a file, in all cases and spaces.
 
-use super::{records::Materials, tombstones::DeletedMaterials};
-use crate::{
-    spaces::records::{MaterialsByHash, Spaces},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-    },
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::{materials::Materials, space_files::MaterialsByHash, spaces::Spaces, tombstones::DeletedMaterials},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::MaterialId;
 use std::collections::BTreeSet;

@@ -1,7 +1,6 @@
-//! Which materials a share treats as slides.
+//! Which materials count as slides.
 
-use super::pseudonyms;
-use crate::materials::records::MaterialRecord;
+use crate::data::records::materials::MaterialRecord;
 use microtome_proto::{material::Content, media_type::is_slide_archive};
 
 /// Formats that only slide scanners write.
@@ -15,7 +14,7 @@ const SCANNER_EXTENSIONS: [&str; 9] = [".avs", ".bif", ".czi", ".dcm", ".ndpi", 
 pub(crate) fn is_known_slide(record: &MaterialRecord) -> bool {
     let is_named_like_scan = || {
         is_slide_archive(&record.spec.media_type)
-            || pseudonyms::slide_extension(record).is_some_and(|extension| SCANNER_EXTENSIONS.contains(&extension))
+            || slide_extension(record).is_some_and(|extension| SCANNER_EXTENSIONS.contains(&extension))
     };
     matches!(record.content, Some(Content::Slide { .. })) && record.shows_tissue.unwrap_or_else(is_named_like_scan)
 }
@@ -23,9 +22,42 @@ pub(crate) fn is_known_slide(record: &MaterialRecord) -> bool {
 /// Returns whether DICOMweb can show a material, which may be any picture.
 ///
 /// Goes by the name for uploads that no node has inspected, such as those from protocol 6.
-pub(super) fn is_slide(record: &MaterialRecord) -> bool {
+pub(crate) fn is_slide(record: &MaterialRecord) -> bool {
     match &record.content {
         Some(content) => matches!(content, Content::Slide { .. }),
-        None => record.origin.is_none() && pseudonyms::slide_extension(record).is_some(),
+        None => record.origin.is_none() && slide_extension(record).is_some(),
     }
+}
+
+/// Programs choose their reader by these. Longer ones come first.
+const SLIDE_EXTENSIONS: [&str; 20] = [
+    ".ome.tiff",
+    ".ome.tif",
+    ".avs",
+    ".bif",
+    ".btf",
+    ".czi",
+    ".dcm",
+    ".jp2",
+    ".jpeg",
+    ".jpg",
+    ".ndpi",
+    ".png",
+    ".qptiff",
+    ".scn",
+    ".svs",
+    ".svslide",
+    ".tar",
+    ".tif",
+    ".tiff",
+    ".zip",
+];
+
+pub(crate) fn slide_extension(record: &MaterialRecord) -> Option<&'static str> {
+    slide_extension_of(&record.spec.name)
+}
+
+pub(crate) fn slide_extension_of(name: &str) -> Option<&'static str> {
+    let name = name.to_ascii_lowercase();
+    SLIDE_EXTENSIONS.into_iter().find(|extension| name.ends_with(extension))
 }

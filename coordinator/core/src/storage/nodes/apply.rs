@@ -1,20 +1,21 @@
-//! Registers, cordons, drains and removes nodes, and starts maintenance and rebalancing.
+//! Registers, cordons and drains nodes, and starts maintenance and rebalancing.
 
-use super::{
-    commands::NodeRegistration,
-    records::{Instances, NodeRecord, Nodes},
-};
 use crate::{
-    admission::records::NodeCredentials,
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::{
-        id_allocation::{meta, next_counter},
-        records::Meta,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            nodes::NodeRegistration,
+            outcome::Outcome,
+        },
+        encoding::key_encoding,
+        records::{
+            cluster::Meta,
+            materials::{Materials, replicas::ReplicasByNode},
+            nodes::{Instances, NodeRecord, Nodes},
+        },
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
-    materials::records::Materials,
-    outcome::Outcome,
-    replicas::records::ReplicasByNode,
-    state::{key_encoding, reader::TableReader as _, transaction::StateTransaction},
+    storage::cluster::id_allocation::{meta, next_counter},
 };
 use microtome_proto::{
     Code, NodeId, Timestamp,
@@ -87,24 +88,9 @@ pub(crate) fn end_maintenance(txn: &mut StateTransaction<'_>, at: Timestamp, nod
     if is_over { maintain(txn, at, node, None) } else { Ok(Outcome::Done) }
 }
 
-pub(crate) fn remove(txn: &mut StateTransaction<'_>, at: Timestamp, node: &NodeId, force: bool) -> ApplyResult {
-    let mut record = require_node(txn, node)?;
-    if record.lifecycle != Lifecycle::Removed {
-        if !force {
-            check_no_sole_replica(txn, node)?;
-        }
-        if txn.get_record::<NodeCredentials>(node)?.is_some() {
-            crate::accounts::revoked_tokens::revoke_node(txn, at, node)?;
-        }
-        record.lifecycle = Lifecycle::Removed;
-        txn.put::<Nodes>(node, &record)?;
-    }
-    Ok(Outcome::Done)
-}
-
 /// Rejects the command if the node has data that no other member has. Scans all its replicas, which is cheap after a
 /// drain.
-fn check_no_sole_replica(txn: &StateTransaction<'_>, node: &NodeId) -> Result<(), ApplyError> {
+pub(crate) fn check_no_sole_replica(txn: &StateTransaction<'_>, node: &NodeId) -> Result<(), ApplyError> {
     for entry in txn.scan_keys::<ReplicasByNode>(&key_encoding::node(node), None) {
         let (_, material) = entry?;
         let Some(record) = txn.get_record::<Materials>(&material)?.filter(|file| !file.was_removed()) else { continue };
@@ -131,7 +117,7 @@ pub(crate) fn rebalance(txn: &mut StateTransaction<'_>, at: Timestamp, enabled: 
     Ok(Outcome::Done)
 }
 
-fn require_node(txn: &StateTransaction<'_>, node: &NodeId) -> Result<NodeRecord, ApplyError> {
+pub(crate) fn require_node(txn: &StateTransaction<'_>, node: &NodeId) -> Result<NodeRecord, ApplyError> {
     match txn.get_record::<Nodes>(node)? {
         Some(record) => Ok(record),
         None => reject(Code::NotFound, format!("there is no node {node}")),

@@ -2,66 +2,18 @@
 //!
 //! A disk is recorded while it works. One that then goes without a drain is lost, also if it went while its node was off.
 
-use super::{apply::require_member, records::Nodes};
-use crate::{
-    apply_error::ApplyResult, command::Command, outcome::Outcome, plan_context::PlanContext,
+use super::{apply::require_member, plan_context::PlanContext, snapshot::ClusterSnapshot};
+use crate::data::{
+    commands::{apply_error::ApplyResult, command::Command, nodes::DiskChange, outcome::Outcome},
+    records::nodes::{DiskName, DiskRecord, Loss, NodeRecord, Nodes},
     state::transaction::StateTransaction,
 };
 use microtome_proto::{
     NodeId, Timestamp,
     disk::{Disk, DiskState, LostDisk},
 };
-use serde::{Deserialize, Serialize};
 
 const TAKEN_OUT: &str = "was replaced or taken out without a drain";
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DiskName {
-    /// Absent for a disk that had failed before the cluster first heard of it, or was too full to store one.
-    pub id: Option<String>,
-    pub folder: String,
-    pub serial: Option<String>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct DiskRecord {
-    pub name: DiskName,
-    pub loss: Option<Loss>,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Loss {
-    pub at: Timestamp,
-    /// Completes a sentence that begins with the folder.
-    pub cause: String,
-}
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum DiskChange {
-    /// It is new, has come back, or has another folder.
-    InUse,
-    Lost {
-        cause: String,
-    },
-    /// It has no files any more, and is forgotten.
-    Drained,
-}
-
-impl DiskName {
-    fn of(disk: &Disk) -> Self {
-        Self { id: disk.id.clone(), folder: disk.folder.clone(), serial: disk.serial.clone() }
-    }
-
-    fn is_same_disk(&self, other: &Self) -> bool {
-        self.id == other.id && (self.id.is_some() || self.folder == other.folder)
-    }
-
-    /// A disk whose id cannot be read or written goes by its folder.
-    fn matches(&self, disk: &Disk) -> bool {
-        if disk.id.is_some() { disk.id == self.id } else { disk.folder == self.folder }
-    }
-}
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Vec<Command> {
     let mut commands = Vec::new();
@@ -145,6 +97,15 @@ pub(crate) fn lost(records: &[DiskRecord], reported: &[Disk], at: Timestamp) -> 
         loss.map(|Loss { at, cause }| LostDisk { folder: name.folder, serial: name.serial, lost_at: at, cause })
     };
     current.into_iter().filter_map(present).collect()
+}
+
+impl ClusterSnapshot<'_> {
+    pub(crate) fn lost_disks(&self, id: &NodeId, record: &NodeRecord) -> Vec<LostDisk> {
+        match self.observations.observation(id) {
+            Some(seen) => lost(&record.disks, &seen.report.disks, seen.beat_at),
+            None => lost(&record.disks, &[], Timestamp::from_millis(0)),
+        }
+    }
 }
 
 #[cfg(test)]

@@ -1,6 +1,7 @@
 //! Ends node maintenance when it expires.
 
-use crate::{command::Command, plan_context::PlanContext};
+use super::plan_context::PlanContext;
+use crate::data::commands::command::Command;
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Vec<Command> {
     let is_over = |until| until <= ctx.at;

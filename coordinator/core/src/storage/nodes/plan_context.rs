@@ -1,16 +1,17 @@
 //! The inputs and limits of one planning round.
 
 use super::{
-    nodes::{
-        observations::{HeartbeatTimeouts, Observations},
-        status::NodeStatuses,
-    },
-    state::reader::StateReader,
+    observations::{HeartbeatTimeouts, Observations},
+    snapshot::ClusterSnapshot,
+    status::NodeStatuses,
 };
 use crate::{
-    cluster::records::{Meta, awaits_review},
-    state::reader::{StateError, TableReader as _},
-    view_context::ClusterSnapshot,
+    data::{
+        encoding::stored_records::StateError,
+        records::cluster::Meta,
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::cluster::lookup::awaits_review,
 };
 use microtome_proto::Timestamp;
 
@@ -80,7 +81,7 @@ pub(crate) struct PlanContext<'a> {
     pub(crate) limits: &'a PlannerLimits,
     /// Whether rebalancing is in progress.
     pub(crate) is_rebalancing: bool,
-    /// See [`MetaRecord::awaits_review`](super::cluster::records::MetaRecord::awaits_review).
+    /// See [`MetaRecord::awaits_review`](crate::data::records::cluster::MetaRecord::awaits_review).
     pub(crate) awaits_review: bool,
 }
 

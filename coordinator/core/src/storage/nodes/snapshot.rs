@@ -1,13 +1,14 @@
-//! Builds API responses from the cluster state and the leader's observations.
-//!
-//! Lists are paginated and cost one page of work. A cursor is the last returned key in hexadecimal, opaque to clients,
-//! so it stays valid while entries are added and removed.
+//! The cluster state with the leader's observations, at one moment.
 
 use super::{
-    nodes::observations::{HeartbeatTimeouts, Observations},
-    state::reader::StateReader,
+    observations::{HeartbeatTimeouts, Observations},
+    plan_context::PlannerLimits,
+    status::NodeStatuses,
 };
-use crate::{nodes::status::NodeStatuses, plan_context::PlannerLimits, state::reader::StateError};
+use crate::data::{
+    encoding::stored_records::StateError, records::materials::MaterialRecord, state::reader::StateReader,
+};
+use microtome_proto::NodeId;
 
 /// Cluster state, heartbeat data and clock at one moment.
 #[derive(Clone, Copy)]
@@ -23,5 +24,15 @@ pub struct ClusterSnapshot<'a> {
 impl<'a> ClusterSnapshot<'a> {
     pub fn statuses(&self) -> Result<NodeStatuses<'a>, StateError> {
         NodeStatuses::all(self.view, self.observations, self.now_ms, self.timing)
+    }
+}
+
+impl ClusterSnapshot<'_> {
+    pub(crate) fn holder_statuses<'m>(
+        &self,
+        records: impl IntoIterator<Item = &'m MaterialRecord>,
+    ) -> Result<NodeStatuses<'_>, StateError> {
+        let nodes: Vec<&NodeId> = records.into_iter().flat_map(|record| self.observations.nodes_for(record)).collect();
+        NodeStatuses::of(self.view, self.observations, self.now_ms, self.timing, nodes)
     }
 }

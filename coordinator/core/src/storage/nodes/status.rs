@@ -1,19 +1,22 @@
 //! Node status: the node's record combined with its heartbeat data.
 
-use super::{
-    directory::InOrder,
-    observations::{HeartbeatTimeouts, NodeObservation, Observations, availability_after},
-    records::{NodeRecord, Nodes},
+use super::observations::{
+    HeartbeatTimeouts, NodeObservation, Observations, availability_after, call_verdicts::NodeReach,
 };
-use crate::{
-    calls::verdicts::NodeReach,
-    placement::layout::Layout,
-    state::reader::{StateError, StateReader, TableReader as _},
+use crate::data::{
+    encoding::stored_records::StateError,
+    records::nodes::{NodeRecord, Nodes},
+    state::{
+        layout::Layout,
+        node_directory::InOrder,
+        reader::{StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{
     NodeId, Timestamp,
     internal::node_credentials::NodeNews,
     node::{Availability, Lifecycle, Scheduling},
+    protocol::TWO_COPIES,
 };
 use std::{collections::BTreeSet, sync::Arc};
 
@@ -265,5 +268,12 @@ fn status_of<'a>(
         observation,
         has_faulty_disk: observations.faulty_disks.contains(id),
         news,
+    }
+}
+
+impl NodeStatus<'_> {
+    /// Whether it is known to run version 0.9.0, which neither gives nor takes an upload while that arrives.
+    pub fn lacks_second_copies(&self) -> bool {
+        self.observation.is_some_and(|observation| observation.report.protocol < TWO_COPIES)
     }
 }

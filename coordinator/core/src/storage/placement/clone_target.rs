@@ -1,13 +1,12 @@
 //! Chooses the node for a clone, or says why there is none.
 
-use crate::{
-    deletions::stand_ins::StandInRoom,
-    placement::{
-        obstacle::{NodeObstacle, Obstacle},
-        room::{NodeRoom, Room},
-        rule::{Rating, Spread, rate, without},
-    },
+use super::{
+    obstacle::{NodeObstacle, Obstacle},
+    room::{NodeRoom, Room},
+    rule::{Rating, rate, without},
+    stand_in_room::StandInRoom,
 };
+use crate::data::state::layout::Spread;
 use microtome_proto::{NodeId, node::Scheduling, placement::WaitEnd};
 use std::cmp::Reverse;
 
@@ -50,7 +49,7 @@ pub(crate) struct CloneRequest {
     /// The spread with those, which a drain keeps if it can.
     pub(crate) spread: Spread,
     pub(crate) population: usize,
-    /// Number of replicas on nodes that are [briefly away](crate::nodes::status::NodeStatus::is_briefly_away).
+    /// Number of replicas on nodes that are [briefly away](crate::storage::nodes::status::NodeStatus::is_briefly_away).
     pub(crate) briefly_away: usize,
     pub(crate) is_in_trash: bool,
 }
@@ -66,7 +65,7 @@ impl CloneRequest {
         }
     }
 
-    /// Whether the clone would be a [stand-in](crate::deletions::stand_ins).
+    /// Whether the clone would be a [stand-in](crate::storage::trash::stand_ins).
     fn stands_in(&self) -> bool {
         self.briefly_away > 0 && self.staying.len() + self.briefly_away >= self.population
     }

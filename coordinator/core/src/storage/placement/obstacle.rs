@@ -1,8 +1,8 @@
 //! The reasons why a replica is not cloned or deleted yet, and their remedies.
 
 use crate::{
-    nodes::status::{NodeStatus, NodeStatuses},
-    time_in_words::time,
+    data::wording::time_in_words::time,
+    storage::nodes::status::{NodeStatus, NodeStatuses},
 };
 use microtome_proto::{
     MaterialId, NodeId, RunId, node::Availability, node_operation::UnplacedReason, placement::WaitEnd,

@@ -3,20 +3,27 @@
 //! A disk's room is its reported free space, less the reservations of all its nodes, less what has been assigned to them
 //! since their reports. A planning round or a preview takes from it what it assigns.
 
+use super::{
+    rule::{Location, rate},
+    stand_in_room::StandInRoom,
+};
 use crate::{
-    cluster::records::Meta,
-    deletions::{giving_way::KeptBytes, stand_ins::StandInRoom},
-    nodes::{
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cluster::Meta,
+            deletions::KeptBytes,
+            materials::replicas::{IncomingReplicaRecord, IncomingReplicas, NodeTotals},
+        },
+        state::{
+            layout::{Layout, Site, Spread},
+            reader::{StateReader, TableReader as _},
+        },
+    },
+    storage::nodes::{
         observations::NodeObservation,
-        records::NodeTotals,
         status::{NodeStatus, NodeStatuses},
     },
-    placement::{
-        layout::Layout,
-        rule::{Location, Site, Spread, rate},
-    },
-    replicas::records::{IncomingReplicaRecord, IncomingReplicas},
-    state::reader::{StateError, StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, NodeId, Timestamp, internal::Heartbeat, node::NodeReport};
 use std::{collections::BTreeMap, sync::Arc};

@@ -1,15 +1,8 @@
 //! The one rule for where a material belongs. Everything that adds, moves or deletes a replica compares [`Rating`]s.
 
-use microtome_proto::placement::{FailureDomain, room_less_load};
+use crate::data::state::layout::{Site, Spread};
+use microtome_proto::placement::room_less_load;
 use std::cmp::Reverse;
-
-/// The failure domains of a replica. Equal numbers mean the same zone, machine or disk.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) struct Site {
-    pub(crate) zone: usize,
-    pub(crate) machine: usize,
-    pub(crate) disk: usize,
-}
 
 /// A site with its present room and load.
 #[derive(Debug, Clone, Copy)]
@@ -19,33 +12,6 @@ pub(crate) struct Location {
     pub(crate) room: f64,
     /// Transfers in progress. A fully used processor counts as one.
     pub(crate) load: f64,
-}
-
-/// The number of different nodes, zones and machines that have a replica.
-#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Spread {
-    pub(crate) replicas: usize,
-    pub(crate) zones: usize,
-    pub(crate) machines: usize,
-}
-
-impl Spread {
-    /// Ignores what this many replicas cannot reach.
-    pub(crate) fn up_to(self, replicas: usize) -> Self {
-        Self {
-            replicas: self.replicas.min(replicas),
-            zones: self.zones.min(replicas),
-            machines: self.machines.min(replicas),
-        }
-    }
-
-    pub(crate) fn in_domain(self, domain: FailureDomain) -> usize {
-        match domain {
-            FailureDomain::Zone => self.zones,
-            FailureDomain::Machine => self.machines,
-            FailureDomain::Node => self.replicas,
-        }
-    }
 }
 
 /// The part of a rating that does not change with room and load.

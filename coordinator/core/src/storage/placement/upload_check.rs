@@ -3,18 +3,8 @@
 //! The cluster has a check as long as one member has. That is in the member's record, so it counts while the member is
 //! down.
 
-use super::{
-    layout::Layout,
-    room::{NodeRoom, Room},
-};
-use crate::nodes::{records::NodeRecord, status::NodeStatus};
-use microtome_proto::node::UPLOAD_CHECK_LABEL;
-
-impl NodeRecord {
-    pub(crate) fn checks_uploads(&self) -> bool {
-        self.labels.contains_key(UPLOAD_CHECK_LABEL)
-    }
-}
+use super::room::{NodeRoom, Room};
+use crate::{data::state::layout::Layout, storage::nodes::status::NodeStatus};
 
 impl Layout {
     /// A node of version 0.9.0 does not tell whether it has a check. It takes uploads only if no newer node can.

@@ -1,15 +1,17 @@
 //! Lists the nodes that can take an upload.
 
-use super::upload_affinity;
+use super::{
+    node_preference::NodePreference,
+    room::{NodeRoom, Room},
+    rule::rate,
+    upload_affinity,
+};
 use crate::{
-    nodes::records::NodeRecord,
-    placement::{
-        node_preference::{NodePreference, NodeTraits},
-        room::{NodeRoom, Room},
-        rule::rate,
+    data::{
+        encoding::stored_records::StateError,
+        records::{node_selector::NodeTraits, nodes::NodeRecord},
     },
-    state::reader::StateError,
-    view_context::ClusterSnapshot,
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::node::Candidate;
 use std::cmp::Ordering;

@@ -12,14 +12,15 @@
 
 pub mod moves;
 pub mod plan;
-pub mod views;
 
-use super::{
-    materials::records::Materials,
-    replicas::records::NotFullyReplicated,
-    state::reader::{StateError, StateReader, TableReader as _},
+use crate::{
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{Materials, replicas::NotFullyReplicated},
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::placement::room::{Disk, Room},
 };
-use crate::placement::room::{Disk, Room};
 use microtome_proto::{Generation, MaterialId, NodeId, material::ReplicaState};
 use std::collections::BTreeMap;
 

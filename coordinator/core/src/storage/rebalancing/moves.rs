@@ -2,17 +2,18 @@
 
 use super::{Balance, FillLevel, ReplicaMove};
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    nodes::observations::Observations,
-    placement::{
-        obstacle::NodeObstacle,
-        room::{NodeRoom, Room},
-        rule::rate,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::materials::{MaterialRecord, Materials, replicas::ReplicasByNode},
+        state::reader::{StateReader, TableReader as _},
     },
-    replicas::records::ReplicasByNode,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    storage::{
+        nodes::observations::Observations,
+        placement::{
+            obstacle::NodeObstacle,
+            room::{NodeRoom, Room},
+            rule::rate,
+        },
     },
 };
 use microtome_proto::{MaterialId, NodeId};

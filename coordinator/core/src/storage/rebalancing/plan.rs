@@ -4,7 +4,10 @@ use super::{
     Balance, ReplicaMove,
     moves::{MoveLimits, MoveSearch},
 };
-use crate::{command::Command, placement::room::Room, plan_context::PlanContext, state::reader::StateError};
+use crate::{
+    data::{commands::command::Command, encoding::stored_records::StateError},
+    storage::{nodes::plan_context::PlanContext, placement::room::Room},
+};
 
 /// Returns the moves to start, or the command that ends rebalancing. Fill levels are not final while a node is expected
 /// back or a clone is in progress.

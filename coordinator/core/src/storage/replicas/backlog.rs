@@ -1,9 +1,9 @@
 //! The materials that the planner has yet to examine. When many nodes fail they are millions, and each round takes a part.
 
-use super::records::{NotFullyReplicated, ReplicasByNode};
-use crate::state::{
-    key_encoding,
-    reader::{StateError, StateReader, TableReader as _},
+use crate::data::{
+    encoding::{key_encoding, stored_records::StateError},
+    records::materials::replicas::{NotFullyReplicated, ReplicasByNode},
+    state::reader::{StateReader, TableReader as _},
 };
 use microtome_proto::{MaterialId, NodeId};
 use std::{

@@ -1,19 +1,19 @@
-//! Assigns, verifies, deletes and reconciles replicas.
+//! Assigns, verifies and deletes replicas.
 
-use super::records::ReplicaRecord;
-use crate::materials::change::Change;
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::{meta, next_generation},
-    materials::{
-        records::{ArchiveStage, MaterialRecord, Materials},
-        write_record::{require_stored, store_material},
+    data::{
+        commands::{
+            apply_error::{ApplyError, reject},
+            outcome::Outcome,
+        },
+        records::materials::{MaterialRecord, Materials, replicas::ReplicaRecord},
+        state::{reader::TableReader as _, since, transaction::StateTransaction},
     },
-    nodes,
-    old_data::since,
-    outcome::Outcome,
-    second_copies::apply::take_verified,
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    storage::{
+        cluster::id_allocation::next_generation,
+        materials::{change::Change, lookup::require_stored},
+        nodes,
+    },
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, Timestamp, internal::InventoryEntry, material::ReplicaState,
@@ -119,33 +119,6 @@ pub(crate) fn verify(
     Ok(Verification::Differs(after))
 }
 
-pub(crate) fn mark_verified(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    material: &MaterialId,
-    node: &NodeId,
-    generation: Generation,
-    size: u64,
-    blake3: &str,
-) -> ApplyResult {
-    let before = require_stored(txn, material)?;
-    match verify(&before, at, material, node, generation, size, blake3)? {
-        Verification::Matches(mut after) => {
-            let refusal = take_verified(txn, at, material, node, &before, &mut after)?;
-            store_material(txn, at, material, Some(&before), after)?;
-            Ok(refusal.map_or(Outcome::Done, Outcome::from))
-        }
-        Verification::Differs(after) => {
-            store_material(txn, at, material, Some(&before), after)?;
-            let detail = format!(
-                "the replica of {material} on {node} ({size} bytes, BLAKE3 {blake3}) does not match the expected size \
-                 and hash"
-            );
-            Ok(Outcome::Rejected { code: Code::HashMismatch, detail })
-        }
-    }
-}
-
 /// Returns the hash that a new replica on this node must have, if that is known.
 fn expected_on<'m>(record: &'m MaterialRecord, node: &NodeId) -> Option<&'m str> {
     // The node that the sender has written to need not agree with a second copy that was reported before its own.
@@ -209,37 +182,6 @@ pub(crate) fn remove(
     let mut after = before.clone();
     after.replicas.retain(|replica| replica.node != *node);
     Ok(Change::of(material, before, after, Outcome::Done))
-}
-
-pub(crate) fn reconcile_inventory(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    node: &NodeId,
-    lost: &[(MaterialId, Generation)],
-    held: &[InventoryEntry],
-) -> ApplyResult {
-    nodes::apply::require_member(txn, node)?;
-    for (material, generation) in lost {
-        let Some(before) = txn.get_record::<Materials>(material)? else { continue };
-        let mut after = before.clone();
-        after.replicas.retain(|replica| replica.node != *node || replica.generation != *generation);
-        store_material(txn, at, material, Some(&before), after)?;
-    }
-    let meta = meta(txn)?;
-    let (generation_last, protocol) = (Generation(meta.generation_last), meta.protocol());
-    for held in held.iter().filter(|held| held.generation <= generation_last) {
-        let Some(before) = txn.get_record::<Materials>(&held.material)? else { continue };
-        if let Some(mut after) = with_inventory_entry(&before, node, held, protocol) {
-            // It has left its archive since the backup, so the replica is not surplus.
-            if let Some(copy) = after.archive.as_mut().filter(|_| meta.awaits_review() && before.is_archived()) {
-                copy.stage = ArchiveStage::OnNodes;
-            }
-            // An inventory has no sender to tell of a refusal.
-            take_verified(txn, at, &held.material, node, &before, &mut after)?;
-            store_material(txn, at, &held.material, Some(&before), after)?;
-        }
-    }
-    Ok(Outcome::Done)
 }
 
 /// Returns the material with an inventory entry added as a replica, or `None` if the entry does not count.

@@ -1,12 +1,17 @@
 //! Classifies a material's replicas by their state and the status of their nodes.
 
-use super::records::ReplicaRecord;
 use crate::{
-    materials::records::MaterialRecord,
-    nodes::status::{NodeStatus, NodeStatuses},
-    placement::{clone_target::CloneRequest, room::Room},
-    state::reader::StateError,
-    view_context::ClusterSnapshot,
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, replicas::ReplicaRecord},
+    },
+    storage::{
+        nodes::{
+            snapshot::ClusterSnapshot,
+            status::{NodeStatus, NodeStatuses},
+        },
+        placement::{clone_target::CloneRequest, room::Room},
+    },
 };
 use microtome_proto::{NodeId, material::ReplicaState};
 

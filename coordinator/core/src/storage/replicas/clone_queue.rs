@@ -3,10 +3,8 @@
 //! If the smallest material of a group has to wait, so have the others. A round therefore costs the same whether ten
 //! materials wait for a node or a million.
 
-use crate::{
-    placement::clone_target::{CloneRequest, Urgency},
-    replicas::totals::Counts,
-};
+use super::totals::Counts;
+use crate::storage::placement::clone_target::{CloneRequest, Urgency};
 use microtome_proto::{MaterialId, placement::PlacementWork};
 use std::{
     collections::{BTreeMap, BTreeSet, btree_set},

@@ -1,9 +1,12 @@
 //! Current clone throughput, from the latest heartbeats.
 
-use super::records::IncomingReplicas;
 use crate::{
-    nodes::observations::{Observations, TransferProgress},
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::replicas::IncomingReplicas,
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::nodes::observations::{Observations, TransferProgress},
 };
 use microtome_proto::MaterialId;
 

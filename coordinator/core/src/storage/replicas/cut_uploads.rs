@@ -1,20 +1,14 @@
-//! Ends the uploads that cannot be resumed and whose node is down, so that they hold no quota. A node that runs ends
-//! them itself.
+//! Finds the uploads that cannot be resumed and whose node is down.
 
-use super::records::IncomingReplicas;
 use crate::{
-    apply_error::ApplyError,
-    command::Command,
-    deletions::commands::DeletionCommand,
-    materials::{records::Materials, write_record::discard},
-    plan_context::PlanContext,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{command::Command, deletions::DeletionCommand},
+        encoding::{key_encoding, stored_records::StateError},
+        records::materials::{Materials, replicas::IncomingReplicas},
+        state::reader::TableReader as _,
     },
+    storage::nodes::plan_context::PlanContext,
 };
-use microtome_proto::{Generation, MaterialId, Timestamp};
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
     let mut commands = Vec::new();
@@ -37,20 +31,4 @@ pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {
         }
     }
     Ok(commands)
-}
-
-/// Its sender is answered only after the state has the whole file, so nothing that was acknowledged is lost.
-pub(crate) fn end(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    material: &MaterialId,
-    generation: Generation,
-) -> Result<(), ApplyError> {
-    if let Some(file) = txn.get_record::<Materials>(material)?
-        && file.blake3.is_none()
-        && file.uploaded_to().is_some_and(|replica| replica.generation == generation)
-    {
-        discard(txn, at, material)?;
-    }
-    Ok(())
 }

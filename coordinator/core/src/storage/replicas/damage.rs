@@ -1,12 +1,13 @@
 //! Records the damage that nodes report, and clears it after repair.
 
-use super::records::DamagedReplicas;
 use crate::{
-    command::Command,
-    materials::records::Materials,
-    nodes::status::NodeStatus,
-    plan_context::PlanContext,
-    state::reader::{StateError, TableReader as _},
+    data::{
+        commands::command::Command,
+        encoding::stored_records::StateError,
+        records::materials::{Materials, replicas::DamagedReplicas},
+        state::reader::TableReader as _,
+    },
+    storage::nodes::{plan_context::PlanContext, status::NodeStatus},
 };
 use microtome_proto::{Generation, MaterialId, limits::DAMAGED_MAX, material::ReplicaState};
 use std::collections::BTreeMap;

@@ -1,10 +1,12 @@
 //! What one file depends on. The planner sums this up, so that nobody has to visit all files for an answer.
 
+use super::classification::nodes_of;
 use crate::{
-    materials::{records::MaterialRecord, state::FileState},
-    nodes::status::NodeStatuses,
-    placement::{room::Room, rule::Spread},
-    replicas::classification::nodes_of,
+    data::{
+        records::materials::{MaterialRecord, state::FileState},
+        state::layout::Spread,
+    },
+    storage::{nodes::status::NodeStatuses, placement::room::Room},
 };
 use microtome_proto::{NodeId, placement::FailureDomain};
 use std::{collections::BTreeSet, slice};
@@ -85,7 +87,7 @@ impl Exposure {
     }
 
     /// For a file that each of these running nodes can serve.
-    pub(super) fn of_holders(
+    pub(crate) fn of_holders(
         holders: &[NodeId],
         is_kept_once: bool,
         room: &Room<'_>,
@@ -108,7 +110,7 @@ impl Exposure {
     }
 
     /// Returns the nodes without whose zone, machine or self the file cannot be read.
-    pub(super) fn depends_on(&self, of: FailureDomain) -> &[NodeId] {
+    pub(crate) fn depends_on(&self, of: FailureDomain) -> &[NodeId] {
         match self {
             Self::Confined { holder, spread, .. } if spread.in_domain(of) < 2 => slice::from_ref(holder),
             Self::OnEach(nodes) => nodes,

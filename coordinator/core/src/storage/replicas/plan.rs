@@ -4,19 +4,22 @@ use super::{
     clone_queue::{CloneGroup, Rank, Turn},
     plan_material::{MaterialActions, examine},
     planner_cache::{PlannerCache, RevisitReason},
+    totals::Waits,
 };
 use crate::{
-    command::Command,
-    deletions::{self, room::LackOfRoom},
-    materials::records::Materials,
-    placement::{
-        clone_target::{CloneConditions, Urgency},
-        obstacle::{NodeObstacle, Obstacle},
-        room::Room,
+    data::{
+        commands::command::Command, encoding::stored_records::StateError, records::materials::Materials,
+        state::reader::TableReader as _,
     },
-    plan_context::PlanContext,
-    replicas::totals::Waits,
-    state::reader::{StateError, TableReader as _},
+    storage::{
+        nodes::plan_context::PlanContext,
+        placement::{
+            clone_target::{CloneConditions, Urgency},
+            obstacle::{NodeObstacle, Obstacle},
+            room::Room,
+        },
+        trash::{self, room::LackOfRoom},
+    },
 };
 use microtome_proto::{MaterialId, placement::WaitEnd};
 use std::{
@@ -55,7 +58,7 @@ pub(crate) fn plan(
     }
     commands.extend(clones);
     commands.extend(drops);
-    let planned = deletions::room::plan(ctx, room, &lacking_room)?;
+    let planned = trash::room::plan(ctx, room, &lacking_room)?;
     commands.extend(planned.commands);
     cache.waiting_clones = if planned.serves_all { with_room_coming(&waits, &lacking_room) } else { waits };
     Ok(commands)

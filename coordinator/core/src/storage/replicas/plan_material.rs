@@ -1,22 +1,24 @@
 //! Examines one material: which of its replicas are lost, surplus, missing or too close, and what that work waits for.
 
+use super::{
+    classification::{ReplicaSummary, nodes_of, verified_on},
+    repair_progress::RepairProgress,
+};
 use crate::{
-    command::Command,
-    materials::records::MaterialRecord,
-    nodes::status::NodeStatus,
-    placement::{
-        clone_target::CloneRequest,
-        obstacle::{NodeObstacle, Obstacle},
-        room::Room,
-        rule::Spread,
+    data::{
+        commands::command::Command,
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, replicas::ReplicaRecord},
+        state::layout::Spread,
     },
-    plan_context::PlanContext,
-    replicas::{
-        classification::{ReplicaSummary, nodes_of, verified_on},
-        records::ReplicaRecord,
-        repair_progress::RepairProgress,
+    storage::{
+        nodes::{plan_context::PlanContext, status::NodeStatus},
+        placement::{
+            clone_target::CloneRequest,
+            obstacle::{NodeObstacle, Obstacle},
+            room::Room,
+        },
     },
-    state::reader::StateError,
 };
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState, placement::PlacementWork};
 

@@ -9,25 +9,24 @@
 use super::{
     backlog::{Backlog, Sweep},
     clone_queue::{CloneGroup, CloneQueue},
-    plan_material::examine,
-    survey::{Class, Survey, may_be_misplaced},
+    exposure::{Absences, Exposure},
+    plan_material::{MaterialActions, examine},
+    survey::{ChangedMaterials, Class, Survey, may_be_misplaced},
+    totals::{Amounts, PlacementTotals, Waits},
 };
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    nodes::{directory::InOrder, status::NodeStatus},
-    placement::{
-        layout::Layout,
-        obstacle::{NodeObstacle, Obstacle},
-        room::Room,
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::{MaterialRecord, Materials},
+        state::{layout::Layout, node_directory::InOrder, reader::TableReader as _},
     },
-    plan_context::PlanContext,
-    replicas::{
-        plan_material::MaterialActions,
-        survey::ChangedMaterials,
-        totals::{Amounts, PlacementTotals, Waits},
+    storage::{
+        nodes::{plan_context::PlanContext, status::NodeStatus},
+        placement::{
+            obstacle::{NodeObstacle, Obstacle},
+            room::Room,
+        },
     },
-    state::reader::{StateError, TableReader as _},
-    survival::exposure::{Absences, Exposure},
 };
 use microtome_proto::{
     MaterialId, NodeId, cluster::Healing, material::ReplicaState, node::Availability, node_operation::Amount,

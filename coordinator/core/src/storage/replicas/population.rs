@@ -1,18 +1,22 @@
 //! Changes the population of stored materials, a page at a time, and previews the room that this needs.
 
+use super::classification::ReplicaSummary;
 use crate::{
-    materials::records::{Materials, MaterialsByAge},
-    placement::{
-        clone_target::{CloneConditions, CloneRequest},
-        room::Room,
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            materials::{Materials, MaterialsByAge},
+            space_files::MaterialsBySpace,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
-    replicas::classification::ReplicaSummary,
-    spaces::records::MaterialsBySpace,
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    storage::{
+        nodes::snapshot::ClusterSnapshot,
+        placement::{
+            clone_target::{CloneConditions, CloneRequest},
+            room::Room,
+        },
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{
     MaterialId, Timestamp,

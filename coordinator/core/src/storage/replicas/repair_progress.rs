@@ -1,7 +1,7 @@
 //! Repair progress. It is summed during planning, so reporting it needs no extra scan.
 
 use super::classification::{ReplicaSummary, verified_on};
-use crate::{materials::records::MaterialRecord, plan_context::PlanContext};
+use crate::{data::records::materials::MaterialRecord, storage::nodes::plan_context::PlanContext};
 use microtome_proto::MaterialId;
 
 /// An under-replicated material's contribution to [`microtome_proto::cluster::Healing`].

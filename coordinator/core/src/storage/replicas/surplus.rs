@@ -2,40 +2,22 @@
 //!
 //! Only nodes that are up and have reported their inventory count, so that an outage or a restart never costs a replica.
 
-use super::plan_material::MaterialExaminer;
+use super::{classification::verified_on, plan_material::MaterialExaminer};
 use crate::{
-    nodes::status::NodeStatus,
-    placement::{
-        obstacle::{NodeObstacle, Obstacle},
-        rule::{rate, without},
-    },
-    replicas::{classification::verified_on, records::ReplicaRecord},
-    runs::records::{Runs, RunsOnNode},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
+    data::{encoding::stored_records::StateError, records::materials::replicas::ReplicaRecord},
+    storage::{
+        nodes::{replicas_in_use::reading_run, status::NodeStatus},
+        placement::{
+            obstacle::{NodeObstacle, Obstacle},
+            rule::{rate, without},
+        },
     },
 };
-use microtome_proto::{MaterialId, NodeId, RunId, material::ReplicaState, placement::PlacementWork};
+use microtome_proto::{NodeId, material::ReplicaState, placement::PlacementWork};
 use std::cmp::Reverse;
 
 fn is_confirmed(status: &NodeStatus<'_>) -> bool {
     status.is_up() && status.has_reported_inventory()
-}
-
-/// Returns a run on the node that has the material as its input.
-pub(crate) fn reading_run(
-    view: &dyn StateReader,
-    material: &MaterialId,
-    node: &NodeId,
-) -> Result<Option<RunId>, StateError> {
-    for entry in view.scan_keys::<RunsOnNode>(&key_encoding::node(node), None) {
-        let (_, id) = entry?;
-        if view.get_record::<Runs>(&id)?.is_some_and(|run| run.inputs.contains(material)) {
-            return Ok(Some(id));
-        }
-    }
-    Ok(None)
 }
 
 impl<'a> MaterialExaminer<'a> {

@@ -2,12 +2,14 @@
 //!
 //! A new leader does this, and repeats it only if the zones or machines change. Otherwise it follows the changed records.
 
+use super::totals::Amounts;
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    placement::room::Room,
-    plan_context::PlanContext,
-    replicas::totals::Amounts,
-    state::reader::{StateChange, StateError, StateReader, Table as _, TableReader as _, decode_record},
+    data::{
+        encoding::stored_records::{StateError, Table as _, decode_record},
+        records::materials::{MaterialRecord, Materials},
+        state::reader::{StateChange, StateReader, TableReader as _},
+    },
+    storage::{nodes::plan_context::PlanContext, placement::room::Room},
 };
 use microtome_proto::{MaterialId, NodeId, node_operation::Amount};
 use std::collections::BTreeMap;

@@ -1,9 +1,7 @@
 //! The planner's counts of materials, from which the status is built without a scan.
 
-use crate::{
-    placement::obstacle::Obstacle,
-    survival::exposure::{Absences, Exposure},
-};
+use super::exposure::{Absences, Exposure};
+use crate::storage::placement::obstacle::Obstacle;
 use microtome_proto::{node_operation::Amount, placement::PlacementWork};
 use std::collections::BTreeMap;
 

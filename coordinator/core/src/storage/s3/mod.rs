@@ -1,6 +1,3 @@
-//! S3 state: checksums of objects, unfinished multipart uploads and folder markers.
+//! S3's uploads in parts.
 
-pub(crate) mod apply;
-pub mod commands;
-pub mod places;
-pub mod records;
+pub(crate) mod places;

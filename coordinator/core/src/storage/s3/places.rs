@@ -1,15 +1,15 @@
 //! Which node is to receive an S3 upload, and whether the parts of one can still be reached.
 
-use super::records::MultipartParts;
 use crate::{
-    materials::records::Materials,
-    nodes::status::NodeStatus,
-    placement::{node_preference::NodePreference, upload_target::best_candidates},
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::{materials::Materials, s3::MultipartParts},
+        state::reader::TableReader as _,
     },
-    view_context::ClusterSnapshot,
+    storage::{
+        nodes::{snapshot::ClusterSnapshot, status::NodeStatus},
+        placement::{node_preference::NodePreference, upload_target::best_candidates},
+    },
 };
 use microtome_proto::{Code, NodeId, Problem};
 

@@ -1,18 +1,21 @@
 //! Says whether an upload wants two copies, and chooses the node for the second.
 
 use crate::{
-    materials::spec::MaterialSpec,
-    nodes::status::NodeStatus,
-    placement::{
-        clone_target::{CloneConditions, CloneRequest},
-        room::{NodeRoom, Room},
-        rule::Spread,
+    data::{
+        encoding::stored_records::StateError,
+        records::materials::spec::MaterialSpec,
+        state::{layout::Spread, reader::StateReader},
     },
-    spaces::records::space_or_default,
-    state::reader::{StateError, StateReader},
-    view_context::ClusterSnapshot,
+    storage::{
+        nodes::snapshot::ClusterSnapshot,
+        placement::{
+            clone_target::{CloneConditions, CloneRequest},
+            room::{NodeRoom, Room},
+        },
+        spaces::lookup::space_or_default,
+    },
 };
-use microtome_proto::{NodeId, protocol::TWO_COPIES};
+use microtome_proto::NodeId;
 
 /// What an upload asks of the nodes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -74,13 +77,6 @@ impl ClusterSnapshot<'_> {
     }
 }
 
-impl NodeStatus<'_> {
-    /// Whether it is known to run version 0.9.0, which neither gives nor takes an upload while that arrives.
-    pub fn lacks_second_copies(&self) -> bool {
-        self.observation.is_some_and(|observation| observation.report.protocol < TWO_COPIES)
-    }
-}
-
 pub(super) fn request_beside(first: &NodeId) -> CloneRequest {
     CloneRequest {
         staying: vec![first.clone()],
@@ -98,7 +94,7 @@ pub(super) fn request_beside(first: &NodeId) -> CloneRequest {
 
 impl Room<'_> {
     /// Chooses by the rule for any clone, but never waits for a node that is busy with others.
-    pub(super) fn second_node(&self, request: &CloneRequest, size: u64, left_out: &[NodeId]) -> SecondNode {
+    pub(crate) fn second_node(&self, request: &CloneRequest, size: u64, left_out: &[NodeId]) -> SecondNode {
         let is_unfit = |node: &&NodeRoom<'_>| node.status.lacks_second_copies() || node.status.reach.is_cut_from_leader;
         let mut unfit = left_out.to_vec();
         unfit.extend(self.nodes().iter().filter(is_unfit).map(|node| node.id.clone()));

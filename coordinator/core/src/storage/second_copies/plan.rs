@@ -3,22 +3,18 @@
 //! It runs before the planner of clones and has no part in its limits, so an upload never waits behind a repair. That
 //! planner ends a second copy whose node is down, like any clone.
 
-use super::{
-    choice::{SecondNode, request_beside},
-    commands::SecondCopyCommand,
-    records::AwaitedCopies,
-};
+use super::choice::{SecondNode, request_beside};
 use crate::{
-    command::Command,
-    deletions::{commands::DeletionCommand, room::LackOfRoom},
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
+    data::{
+        commands::{command::Command, deletions::DeletionCommand, second_copies::SecondCopyCommand},
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials, replicas::ReplicaRecord, state::FileState},
+            second_copies::AwaitedCopies,
+        },
+        state::reader::TableReader as _,
     },
-    placement::room::Room,
-    plan_context::PlanContext,
-    replicas::records::ReplicaRecord,
-    state::reader::{StateError, TableReader as _},
+    storage::{nodes::plan_context::PlanContext, placement::room::Room, trash::room::LackOfRoom},
 };
 use microtome_proto::{MaterialId, NodeId, material::ReplicaState};
 

@@ -1,14 +1,14 @@
 //! Counts the bytes in a space and enforces its quotas.
 
-use super::records::{OwnerTotals, SpaceTotals, Spaces, owner_text};
-use crate::{
-    apply_error::{ApplyError, reject},
-    materials::records::MaterialRecord,
-    nodes::records::TotalsRecord,
-    state::{
-        reader::{StateError, Table, TableReader as _},
-        transaction::StateTransaction,
+use crate::data::{
+    commands::apply_error::{ApplyError, reject},
+    encoding::stored_records::{StateError, Table},
+    records::{
+        materials::{MaterialRecord, replicas::TotalsRecord},
+        space_files::{OwnerTotals, SpaceTotals},
+        spaces::{Spaces, owner_text},
     },
+    state::{reader::TableReader as _, transaction::StateTransaction},
 };
 use microtome_proto::{
     Code,

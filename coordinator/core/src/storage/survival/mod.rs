@@ -5,26 +5,26 @@
 //! as stopped, also while it still runs. The files come from the planner's totals, so the cost depends only on the
 //! number of servers.
 
-pub(crate) mod exposure;
 mod repair_room;
 pub mod stopping;
 pub mod votes;
 pub(crate) mod wording;
 
 use crate::{
-    nodes::status::NodeStatuses,
-    placement::room::{NodeRoom, Room},
-    replicas::{
-        records::ReplicasByNode,
-        totals::{Amounts, PlacementTotals},
+    data::{
+        encoding::{key_encoding, stored_records::StateError},
+        records::materials::replicas::ReplicasByNode,
+        state::reader::TableReader as _,
     },
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    storage::{
+        nodes::{snapshot::ClusterSnapshot, status::NodeStatuses},
+        placement::room::{NodeRoom, Room},
+        replicas::{
+            exposure::{Absences, Exposure},
+            totals::{Amounts, PlacementTotals},
+        },
     },
-    view_context::ClusterSnapshot,
 };
-use exposure::{Absences, Exposure};
 use microtome_proto::{
     NodeId,
     node_operation::Amount,

@@ -4,10 +4,12 @@
 //! copies. In a larger cluster it assumes that the lost files are spread evenly. The trash counts as room.
 
 use crate::{
-    deletions::giving_way::KeptBytes,
-    nodes::records::NodeTotals,
-    placement::room::Room,
-    state::reader::{StateError, StateReader, TableReader as _},
+    data::{
+        encoding::stored_records::StateError,
+        records::{deletions::KeptBytes, materials::replicas::NodeTotals},
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::placement::room::Room,
 };
 use microtome_proto::NodeId;
 use std::collections::BTreeMap;

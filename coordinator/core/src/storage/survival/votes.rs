@@ -3,8 +3,7 @@
 //! A coordinator has no labels. It is on the machine, and in the zone, of each node that has its host name or runs on its
 //! kernel. If no such node names a zone, it may be in any, and so counts as lost with each.
 
-use super::exposure::Absences;
-use crate::placement::room::Room;
+use crate::storage::{placement::room::Room, replicas::exposure::Absences};
 use microtome_proto::{CoordinatorId, NodeId, internal::calls::host_of, node::MACHINE_LABEL, placement::FailureDomain};
 use std::collections::{BTreeMap, BTreeSet};
 

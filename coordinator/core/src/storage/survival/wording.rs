@@ -1,7 +1,6 @@
 //! The answer in words, for `status` and the page.
 
 use super::{LossesOfKind, Survival, votes::Majority};
-use crate::placement::views::count_materials;
 use microtome_proto::{placement::FailureDomain, wording::size};
 
 /// With fewer nodes, each has all files already, and none can take over from another.
@@ -112,4 +111,8 @@ impl Survival {
             self.voters_without_zone.join(", ")
         )
     }
+}
+
+pub(crate) fn count_materials(count: u64) -> String {
+    format!("{count} material{}", if count == 1 { "" } else { "s" })
 }

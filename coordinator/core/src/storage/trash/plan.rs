@@ -1,11 +1,13 @@
 //! Keeps the state's period in step with the configuration, and ends the time of kept cases. Files end by expiry.
 
-use super::{commands::DeletionCommand, records::KeptCasesByEnd};
 use crate::{
-    cluster::records::Meta,
-    command::Command,
-    plan_context::PlanContext,
-    state::reader::{StateError, TableReader as _},
+    data::{
+        commands::{command::Command, deletions::DeletionCommand},
+        encoding::stored_records::StateError,
+        records::{cluster::Meta, deletions::KeptCasesByEnd},
+        state::reader::TableReader as _,
+    },
+    storage::nodes::plan_context::PlanContext,
 };
 
 pub(crate) fn plan(ctx: &PlanContext<'_>) -> Result<Vec<Command>, StateError> {

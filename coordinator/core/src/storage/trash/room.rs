@@ -1,29 +1,30 @@
 //! Finds the room that work lacks, at the least cost to the trash.
 //!
-//! Room that a node is freeing anyway comes first, then that of [stand-ins](super::stand_ins), and then the trash's files
+//! Room that a node is freeing anyway comes first, then that of [stand-ins](crate::storage::trash::stand_ins), and then the trash's files
 //! by their [`Turn`]. Among the nodes that would do, the one that needs the cheapest of these is chosen.
 
-use super::{
-    commands::DeletionCommand,
-    giving_way::{KeptOnNode, Turn},
-    stand_ins::{self, StandIn},
-};
+use super::stand_ins;
 use crate::{
-    cluster::records::{Meta, MetaRecord},
-    command::Command,
-    concatenation::node_choice::UploadParts,
-    materials::records::Materials,
-    placement::{
-        node_preference::{NodePreference, NodeTraits},
-        room::{NodeRoom, Room},
+    data::{
+        commands::{command::Command, deletions::DeletionCommand},
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            cluster::{Meta, MetaRecord},
+            deletions::{KeptOnNode, Turn},
+            materials::{Materials, replicas::ReplicasToDelete},
+            node_selector::NodeTraits,
+        },
+        state::reader::TableReader as _,
     },
-    plan_context::PlanContext,
-    replicas::records::ReplicasToDelete,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
+    storage::{
+        concatenation::node_choice::UploadParts,
+        nodes::{plan_context::PlanContext, snapshot::ClusterSnapshot},
+        placement::{
+            node_preference::NodePreference,
+            room::{NodeRoom, Room},
+            stand_in_room::StandIn,
+        },
     },
-    view_context::ClusterSnapshot,
 };
 use microtome_proto::{MaterialId, NodeId, Timestamp};
 use std::collections::{BTreeMap, BTreeSet};
@@ -149,7 +150,7 @@ struct Price {
     dearest: Option<(Turn, Timestamp)>,
 }
 
-/// Serves one need after the other. Its figures are by [disk](crate::placement::rule::Site::disk).
+/// Serves one need after the other. Its figures are by [disk](crate::data::state::layout::Site::disk).
 struct Search<'a> {
     ctx: &'a PlanContext<'a>,
     room: &'a Room<'a>,

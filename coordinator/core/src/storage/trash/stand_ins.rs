@@ -3,66 +3,27 @@
 //! Their copies, the stand-ins, will be surplus when the node returns. They only take room that is free, and give it
 //! back before the trash does.
 
-use super::giving_way::KeptBytes;
-use crate::materials::write_record::store_change;
 use crate::{
-    apply_error::ApplyError,
-    cluster::{
-        id_allocation::meta,
-        records::{Meta, MetaRecord},
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            cluster::MetaRecord,
+            materials::{
+                MaterialRecord, Materials,
+                replicas::{NotFullyReplicated, ReplicaRecord},
+            },
+        },
+        state::reader::TableReader as _,
     },
-    materials::records::{MaterialRecord, Materials},
-    nodes::status::NodeStatus,
-    plan_context::PlanContext,
-    replicas::{
-        apply::mark_for_deletion,
-        records::{NotFullyReplicated, ReplicaRecord},
-        surplus::reading_run,
-    },
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    storage::{
+        nodes::{plan_context::PlanContext, replicas_in_use::reading_run, status::NodeStatus},
+        placement::stand_in_room::{StandIn, has_trash},
     },
 };
-use microtome_proto::{Generation, MaterialId, NodeId, Timestamp, material::ReplicaState, protocol::ONE_TRASH};
+use microtome_proto::{material::ReplicaState, protocol::ONE_TRASH};
 
-/// No stand-in is made for this long after room was lacking. It would take what was freed for other work.
-const PAUSE_MS: u64 = 600_000;
 /// For this long after a node's return, the planner may not have dropped the stand-ins for it.
 const JUST_BACK_MS: u64 = 60_000;
-
-#[derive(Debug, Clone)]
-pub(super) struct StandIn {
-    pub(super) material: MaterialId,
-    pub(super) node: NodeId,
-    pub(super) generation: Generation,
-    pub(super) size: u64,
-}
-
-/// Which room a new stand-in may take.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum StandInRoom {
-    /// The trash is empty.
-    Any,
-    Spare,
-    None,
-}
-
-impl StandInRoom {
-    pub(crate) fn at(view: &dyn StateReader, at: Timestamp) -> Result<Self, StateError> {
-        if !has_trash(view) {
-            return Ok(Self::Any);
-        }
-        let meta = view.get_record::<Meta>(&())?.unwrap_or_default();
-        let lacked_at = meta.gave_way.map(|last| last.at).max(meta.stand_ins_dropped_at);
-        let is_paused = lacked_at.is_some_and(|lacked_at| at.millis_since(lacked_at) < PAUSE_MS);
-        Ok(if is_paused { Self::None } else { Self::Spare })
-    }
-}
-
-fn has_trash(view: &dyn StateReader) -> bool {
-    view.scan_keys::<KeptBytes>(&[], None).next().is_some()
-}
 
 /// Returns the stand-ins that may go to spare the trash. Those of files in the trash come first.
 pub(super) fn find(ctx: &PlanContext<'_>, meta: &MetaRecord) -> Result<Vec<StandIn>, StateError> {
@@ -117,22 +78,4 @@ fn standing_in<'r>(ctx: &PlanContext<'_>, file: &'r MaterialRecord) -> Vec<&'r R
     }
     newest.retain(|replica| ctx.statuses.is(&replica.node, NodeStatus::is_up));
     newest
-}
-
-pub(super) fn drop_replicas(
-    txn: &mut StateTransaction<'_>,
-    at: Timestamp,
-    replicas: &[(MaterialId, NodeId, Generation)],
-) -> Result<(), ApplyError> {
-    for (material, node, generation) in replicas {
-        let change = mark_for_deletion(txn, material, node, *generation);
-        match change.and_then(|change| store_change(change, txn, at)) {
-            // It has gone, or has become needed.
-            Ok(_) | Err(ApplyError::Rejected(..)) => {}
-            Err(error) => return Err(error),
-        }
-    }
-    let meta = MetaRecord { stand_ins_dropped_at: Some(at), ..meta(txn)? };
-    txn.put::<Meta>(&(), &meta)?;
-    Ok(())
 }

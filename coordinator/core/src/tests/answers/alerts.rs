@@ -1,21 +1,24 @@
 //! When alerts begin and end.
 
-use super::support::*;
 use crate::{
-    alerts::{
+    answers::alerts::{
         activity,
-        commands::AlertCommand,
         conditions::{AlertInputs, LastHealth},
         delays::AlertDelays,
         disk_forecast::{due_samples, room_trend},
-        records::{ActiveAlerts, DiskHistory},
         settings::AlertSettings,
     },
-    command::Command,
-    intake::plan::next_step,
-    nodes::observations::Observations,
-    notifications::{NotificationSubject, Notifications},
-    state::reader::TableReader as _,
+    data::{
+        commands::{alerts::AlertCommand, command::Command},
+        records::{
+            alerts::{ActiveAlerts, DiskHistory},
+            notifications::{NotificationSubject, Notifications},
+        },
+        state::reader::TableReader as _,
+    },
+    laboratory::intake::plan::next_step,
+    storage::nodes::observations::Observations,
+    tests::support::*,
 };
 use microtome_proto::{
     NodeId, Timestamp,
@@ -29,7 +32,7 @@ use microtome_proto::{
 use std::collections::BTreeMap;
 
 /// Does what the leader does at each check. Returns the alerts to show.
-pub(super) fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
+pub(crate) fn check(world: &mut TestCluster, delays: &mut AlertDelays) -> Vec<Alert> {
     check_with(world, delays, &HealthReport::default(), &[])
 }
 

@@ -1,7 +1,10 @@
 //! API representations of materials, runs and nodes.
 
-use super::support::*;
-use crate::{access::Subject, command::Command, listing::pagination::PresentError};
+use crate::{
+    data::{commands::command::Command, state::pagination::PresentError},
+    people::access::Subject,
+    tests::support::*,
+};
 use microtome_proto::{Code, Generation, material::MaterialState, node::Availability, page::PageQuery, run::RunState};
 
 fn query(limit: u32, cursor: Option<String>) -> PageQuery {

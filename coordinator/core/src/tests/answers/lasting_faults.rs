@@ -1,13 +1,17 @@
 //! Faults that nothing ends by itself, and that used to leave `status` saying that all is well.
 
-use super::{
-    alerts::check,
-    runs_batches_and_schedules::{done, every_minute, failed},
-    support::*,
-};
+use super::alerts::check;
 use crate::{
-    alerts::delays::AlertDelays, background::records::Severity, runs::records::WaitingRuns,
-    schedules::obstacles::failing_runs, state::reader::TableReader as _,
+    answers::alerts::delays::AlertDelays,
+    compute::schedules::obstacles::failing_runs,
+    data::{
+        records::{background::Severity, runs::WaitingRuns},
+        state::reader::TableReader as _,
+    },
+    tests::{
+        compute::runs_batches_and_schedules::{done, every_minute, failed},
+        support::*,
+    },
 };
 use microtome_proto::{
     alert::AlertKind,

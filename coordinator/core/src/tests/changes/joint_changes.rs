@@ -1,15 +1,16 @@
 //! One request changes all that it names or nothing, and a rename breaks no reference.
 
-use super::{
-    accounts::{case, team, user},
-    test_cluster::TestCluster,
-};
 use crate::{
-    accounts::{commands::AccountCommand, provider_login::first_team_named, records::Cases},
-    audit::records::Audit,
-    command::Command,
-    state::reader::TableReader as _,
-    worklist::commands::WorklistCommand,
+    data::{
+        commands::{accounts::AccountCommand, command::Command, worklist::WorklistCommand},
+        records::{audit::Audit, cases::Cases},
+        state::reader::TableReader as _,
+    },
+    people::accounts::provider_login::first_team_named,
+    tests::{
+        people::accounts::{case, team, user},
+        test_cluster::TestCluster,
+    },
 };
 use microtome_proto::{CaseId, Code, worklist::CasePriority};
 

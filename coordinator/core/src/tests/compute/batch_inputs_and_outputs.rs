@@ -1,21 +1,29 @@
 //! Input selection, output destinations and event-triggered schedules.
 
-use super::{
-    runs_batches_and_schedules::{batch_over, done, every_minute, failed, pipeline_command},
-    support::*,
-};
+use super::runs_batches_and_schedules::{batch_over, done, every_minute, failed, pipeline_command};
 use crate::{
-    access::{Action, Resource, Scope, Subject},
-    command::Command,
-    materials::{commands::NewUpload, spec::MaterialSpec},
-    nodes::commands::NodeRegistration,
-    outcome::Outcome,
-    pipelines::commands::{NewBatch, PipelineCommand},
-    runs::{commands::NewRun, records::RunOptions},
-    schedules,
-    selection::{Among, Selector, filter::Filter},
-    spaces::records::FilesByKey,
-    state::reader::TableReader as _,
+    compute::{
+        schedules,
+        selection::{Among, Selector, filter::Filter},
+    },
+    data::{
+        commands::{
+            command::Command,
+            materials::NewUpload,
+            nodes::NodeRegistration,
+            outcome::Outcome,
+            pipelines::{NewBatch, PipelineCommand},
+            runs::NewRun,
+        },
+        records::{
+            materials::spec::MaterialSpec,
+            runs::{self, RunOptions},
+            space_files::FilesByKey,
+        },
+        state::reader::TableReader as _,
+    },
+    people::access::{Action, Resource, Scope, Subject},
+    tests::support::*,
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, RunId, ScheduleId,
@@ -58,7 +66,7 @@ impl TestCluster {
         self.scheduled_inputs(Subject::administrator(), request)
     }
 
-    pub(super) fn fire_due(&mut self) {
+    pub(crate) fn fire_due(&mut self) {
         for command in self.due() {
             self.accept(command);
         }
@@ -66,7 +74,7 @@ impl TestCluster {
     }
 }
 
-pub(super) fn in_space(space: &str) -> CreateBatch {
+pub(crate) fn in_space(space: &str) -> CreateBatch {
     CreateBatch { space: Some(space.to_owned()), ..CreateBatch::of("tissue", vec![]) }
 }
 
@@ -176,7 +184,7 @@ fn a_run_without_inputs_starts_immediately_on_any_node() {
     assert!(!world.may(&stranger, Action::See, Resource::Run(&world.run(&run))), "other users cannot see it");
 }
 
-pub(super) fn on_arrival(batch: CreateBatch) -> CreateSchedule {
+pub(crate) fn on_arrival(batch: CreateBatch) -> CreateSchedule {
     CreateSchedule { cron: String::new(), on_arrival: true, ..every_minute(Overlap::Skip, Missed::Skip, batch) }
 }
 
@@ -190,7 +198,7 @@ impl TestCluster {
     fn end_all_runs(&mut self, nodes: &[NodeId], ends: impl Fn(&RunId, microtome_proto::Generation) -> Command) {
         for number in 1..=20 {
             let run = RunId::from_counter(number);
-            let is_open = self.view.get_record::<crate::runs::records::Runs>(&run).unwrap();
+            let is_open = self.view.get_record::<runs::Runs>(&run).unwrap();
             if is_open.is_some_and(|record| !record.state.is_final()) {
                 let attempt = self.assign_run(&run, &nodes[0]);
                 self.accept(ends(&run, attempt));

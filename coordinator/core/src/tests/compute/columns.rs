@@ -1,25 +1,23 @@
 //! Described columns in filters and tables, and the undo of a sheet.
 
-use super::{
-    runs_batches_and_schedules::done,
-    support::{TestCluster, create, under},
-};
+use super::runs_batches_and_schedules::done;
 use crate::{
-    access::{Resource, Scope, Subject},
-    attributes::{
-        apply::AttributeRows,
-        describing::{Describing, NewValues},
-        records::EarlierValues,
-        undo::UndoPlan,
-        visibility::VisibleAttributes,
+    compute::{
+        selection::{
+            Selected, Selector,
+            describing::{Describing, NewValues},
+            undo_plan::UndoPlan,
+        },
+        tables::ResultTable,
     },
-    command::Command,
-    deletions::commands::DeletionCommand,
-    materials::records::Materials,
-    outcome::Outcome,
-    selection::{Selected, Selector},
-    state::reader::TableReader as _,
-    tables::ResultTable,
+    data::{
+        commands::{attributes::AttributeRows, command::Command, deletions::DeletionCommand, outcome::Outcome},
+        records::{attributes::EarlierValues, materials::Materials},
+        state::reader::TableReader as _,
+    },
+    laboratory::attributes::visibility::VisibleAttributes,
+    people::access::{Resource, Scope, Subject},
+    tests::support::{TestCluster, create, under},
 };
 use microtome_proto::{
     MaterialId, NodeId,

@@ -1,18 +1,20 @@
 //! The order in which runs of several users and batches start.
 
-use super::{
-    runs_batches_and_schedules::{batch_over, pipeline_command},
-    support::*,
-};
+use super::runs_batches_and_schedules::{batch_over, pipeline_command};
 use crate::{
-    command::Command,
-    outcome::Outcome,
-    pipelines::{
-        commands::{NewBatch, PipelineCommand},
-        records::Pipelines,
+    data::{
+        commands::{
+            command::Command,
+            outcome::Outcome,
+            pipelines::{NewBatch, PipelineCommand},
+        },
+        records::{
+            pipelines::Pipelines,
+            runs::{RunOptions, Runs},
+        },
+        state::reader::TableReader as _,
     },
-    runs::records::{RunOptions, Runs},
-    state::reader::TableReader as _,
+    tests::support::*,
 };
 use microtome_proto::{NodeId, RunId, capacity::RunCapacity, node::NodeReport, pipeline::Kind, run::Tails};
 use serde_json::json;

@@ -1,18 +1,18 @@
 //! Filters that could be read in two ways, missing values, prefixes, places, and what a list asks of a selection.
 
-use super::{
-    batch_inputs_and_outputs::{in_space, on_arrival},
-    support::*,
-    test_cluster::TestCluster,
-};
+use super::batch_inputs_and_outputs::{in_space, on_arrival};
 use crate::{
-    access::Subject,
-    attributes::apply::AttributeRows,
-    command::Command,
-    listing::pagination::PresentError,
-    outcome::Outcome,
-    schedules::{due::prepare, records::ScheduleRecord},
-    selection::{Selected, Selector},
+    compute::{
+        schedules::due::prepare,
+        selection::{Selected, Selector},
+    },
+    data::{
+        commands::{attributes::AttributeRows, command::Command, outcome::Outcome},
+        records::schedules::ScheduleRecord,
+        state::pagination::PresentError,
+    },
+    people::access::Subject,
+    tests::{support::*, test_cluster::TestCluster},
 };
 use microtome_proto::{
     batch::CreateBatch,

@@ -1,26 +1,28 @@
 //! Batches that get their runs step by step.
 
-use super::{runs_batches_and_schedules::done, test_cluster::TestCluster};
+use super::runs_batches_and_schedules::{batch_over, done};
 use crate::{
-    access::{Action, Subject},
-    batches::{
-        backlog::{BatchesWithBacklog, NewBacklog},
-        selection::BatchSelection,
-        steps,
-        views::seconds_left,
+    answers::batches::seconds_left,
+    compute::{
+        batches::{selection::BatchSelection, steps},
+        pipelines::resolve::ResolvedPipeline,
+        selection::{Selected, Selector},
     },
-    command::Command,
-    listing::pagination::PresentError,
-    materials::records::Materials,
-    pipelines::{
-        commands::{NewBatch, PipelineCommand},
-        resolve::ResolvedPipeline,
+    data::{
+        commands::{
+            command::Command,
+            pipelines::{NewBatch, PipelineCommand},
+        },
+        records::{
+            batches::{BatchesWithBacklog, NewBacklog},
+            materials::Materials,
+            runs::{RunOptions, WaitingRuns},
+        },
+        state::{pagination::PresentError, reader::TableReader as _},
     },
-    runs::records::{RunOptions, WaitingRuns},
-    search::{index::SearchIndex, visible::VisibleIndex},
-    selection::{Selected, Selector},
-    state::reader::TableReader as _,
-    tests::runs_batches_and_schedules::batch_over,
+    laboratory::search::{index::SearchIndex, visible::VisibleIndex},
+    people::access::{Action, Subject},
+    tests::test_cluster::TestCluster,
 };
 use microtome_proto::{
     BatchId, MaterialId, RunId, ScheduleId,
@@ -29,7 +31,7 @@ use microtome_proto::{
 };
 
 impl TestCluster {
-    pub(super) fn select(&self, caller: &Subject, selector: &Selector) -> Result<Selected, PresentError> {
+    pub(crate) fn select(&self, caller: &Subject, selector: &Selector) -> Result<Selected, PresentError> {
         let mut index = SearchIndex::default();
         for (key, record) in &self.view {
             index.update(&self.view, key, Some(record))?;
@@ -64,7 +66,7 @@ impl TestCluster {
         planned.map(|planned| Command::Pipeline(PipelineCommand::ContinueBatch(planned.step))).collect()
     }
 
-    pub(super) fn continue_batches(&mut self) {
+    pub(crate) fn continue_batches(&mut self) {
         for command in self.batch_steps() {
             self.accept(command);
         }

@@ -1,10 +1,13 @@
 //! Short work starts while a batch fills all slots, and a run can have more memory than its package asks for.
 
-use super::{
-    runs_batches_and_schedules::batch_over,
-    support::{GIB, TestCluster, create_run, report},
+use super::runs_batches_and_schedules::batch_over;
+use crate::{
+    data::{
+        commands::{command::Command, outcome::Outcome},
+        records::runs::RunOptions,
+    },
+    tests::support::{GIB, TestCluster, create_run, report},
 };
-use crate::{command::Command, outcome::Outcome, runs::records::RunOptions};
 use microtome_proto::{
     MaterialId, NodeId, RunId, capacity::RunCapacity, internal::Order, node::NodeReport, run::RunState,
 };

@@ -1,36 +1,37 @@
 //! Changes all that a result depends on, and changes it back. Batches, schedules, tables and the viewer must then give what a
 //! fresh computation gives, or say that theirs is outdated. So must a filter, which remembers its answers.
 
-use super::{
-    runs_batches_and_schedules::{batch_over, done},
-    support::{TestCluster, create, create_run, histories, under},
-};
+use super::runs_batches_and_schedules::{batch_over, done};
 use crate::{
-    access::{Action, Subject},
-    annotations::{
-        commands::{AnnotationEdit, AnnotationEdits},
-        views,
+    compute::{
+        batches::reuse::{dedup_key, find_previous_run},
+        pipelines::databases,
+        results::regions::{OUTLINES, Outlines},
+        selection::{Selected, Selector},
+        tables::ResultTable,
     },
-    batches::{
-        records::RunsByBatch,
-        reuse::{dedup_key, find_previous_run},
+    data::{
+        commands::{
+            annotations::{AnnotationEdit, AnnotationEdits},
+            command::Command,
+            outcome::Outcome,
+            pipelines::NewBatch,
+            runs::NewRun,
+        },
+        encoding::key_encoding,
+        records::{batches::RunsByBatch, materials::Materials, runs::RunOptions},
+        state::reader::{MemoryState, TableReader as _},
     },
-    command::Command,
-    materials::records::Materials,
-    outcome::Outcome,
-    pipelines::{commands::NewBatch, databases},
-    results::regions::{OUTLINES, Outlines},
-    runs::{commands::NewRun, records::RunOptions},
-    search::{
-        index::{SOURCE_TABLES, SearchIndex},
-        visible::VisibleIndex,
+    laboratory::{
+        annotations::pages,
+        search::{
+            index::{SOURCE_TABLES, SearchIndex},
+            rows::SelectedFile,
+            visible::VisibleIndex,
+        },
     },
-    selection::{Selected, Selector, rows::SelectedFile},
-    state::{
-        key_encoding,
-        reader::{MemoryState, TableReader as _},
-    },
-    tables::ResultTable,
+    people::access::{Action, Subject},
+    tests::support::{TestCluster, create, create_run, histories, under},
 };
 use microtome_proto::{
     MaterialId, NodeId,
@@ -105,7 +106,7 @@ impl Study {
             "geometry": { "type": "Polygon", "coordinates": [[[0, 0], [side, 0], [0, side], [0, 0]]] },
             "properties": { "name": "Focus", "classification": { "name": CLASSES[usize::from(class)] } },
         });
-        let replaces = views::current(&self.world.view, &self.slide, ANNOTATION).unwrap().map(|record| record.version);
+        let replaces = pages::current(&self.world.view, &self.slide, ANNOTATION).unwrap().map(|record| record.version);
         let edits =
             vec![AnnotationEdit { id: ANNOTATION.to_owned(), replaces, feature: Some(self.feature.to_string()) }];
         self.world.accept(Command::Annotate(AnnotationEdits {

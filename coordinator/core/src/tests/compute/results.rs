@@ -1,21 +1,23 @@
 //! Results are as private as their inputs and go with them, and runs stop when their submitter's rights are gone.
 
-use super::{
-    accounts::{case, team, user},
-    support::{TestCluster, create, create_output, create_run, delete, owned, under},
-};
 use crate::{
-    access::{Action, Resource, Scope},
-    accounts::owners::owner_of,
-    audit::records::Audit,
-    command::Command,
-    outcome::Outcome,
-    pipelines::commands::PipelineCommand,
-    results::dependents::Dependents,
-    retention::commands::RetentionCommand,
-    runs::{commands::NewRun, lost_rights::stop_reason, records::RunOptions},
-    spaces::commands::SpaceCommand,
-    state::reader::TableReader as _,
+    compute::{results::dependents::Dependents, runs::lost_rights::stop_reason},
+    data::{
+        commands::{
+            command::Command, outcome::Outcome, pipelines::PipelineCommand, retention::RetentionCommand, runs::NewRun,
+            spaces::SpaceCommand,
+        },
+        records::{audit::Audit, runs::RunOptions},
+        state::reader::TableReader as _,
+    },
+    people::{
+        access::{Action, Resource, Scope},
+        owners::owner_of,
+    },
+    tests::{
+        people::accounts::{case, team, user},
+        support::{self, TestCluster, create, create_output, create_run, delete, owned, under},
+    },
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, RunId, UserId,
@@ -127,7 +129,7 @@ fn deleting_any_input_takes_all_results_but_the_published_and_the_held() {
     assert_eq!(all.map(|id| lab.world.material(id).is_deleted()), [true, true, false, false, false]);
     assert_eq!(lab.world.run(&run).result, None);
     for id in [&second, &joined] {
-        lab.world.accept(super::support::replica_gone(id, &lab.node, lab.world.generation(id, &lab.node)));
+        lab.world.accept(support::replica_gone(id, &lab.node, lab.world.generation(id, &lab.node)));
     }
     assert_eq!(lab.readers(&held), [true, false], "the former place of its input decides");
     lab.configure("clinic", json!({}));

@@ -1,7 +1,10 @@
 //! Where runs go, and what they say while they wait.
 
-use super::support::{GIB, TestCluster, create_run, remove, report, schedule};
-use crate::{access::Subject, command::Command, outcome::Outcome};
+use crate::{
+    data::commands::{command::Command, outcome::Outcome},
+    people::access::Subject,
+    tests::support::{GIB, TestCluster, create_run, remove, report, schedule},
+};
 use microtome_proto::{
     MaterialId, NodeId, RunId,
     node::{NodeReport, Scheduling},

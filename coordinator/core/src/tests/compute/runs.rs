@@ -1,7 +1,12 @@
 //! The life cycle of a run.
 
-use super::support::*;
-use crate::{command::Command, outcome::Outcome, runs::records::NO_ATTEMPT};
+use crate::{
+    data::{
+        commands::{command::Command, outcome::Outcome},
+        records::runs::NO_ATTEMPT,
+    },
+    tests::support::*,
+};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId, RunId,
     internal::{Order, RunDetails},

@@ -1,26 +1,29 @@
 //! Paused and split runs, pipelines, batches and schedules.
 
-use super::{model::install_result, support::*};
 use crate::{
-    access::Subject,
-    batches::{
-        records::{BatchRecord, Batches},
-        selection::BatchSelection,
+    compute::{
+        batches::selection::BatchSelection,
+        schedules::{self, cron},
+        selection::Selector,
     },
-    command::Command,
-    notifications::{NotificationSubject, Notifications},
-    outcome::Outcome,
-    pipelines::{
-        commands::{NewBatch, PipelineCommand, ScheduledAction},
-        records::{PipelineRecord, Pipelines},
+    data::{
+        commands::{
+            command::Command,
+            outcome::Outcome,
+            pipelines::{NewBatch, PipelineCommand, ScheduledAction},
+            runs::NewRun,
+        },
+        records::{
+            batches::{BatchRecord, Batches},
+            notifications::{NotificationSubject, Notifications},
+            pipelines::{PipelineRecord, Pipelines},
+            runs::RunOptions,
+            schedules::{ScheduleRecord, Schedules},
+        },
+        state::reader::TableReader,
     },
-    runs::{commands::NewRun, records::RunOptions},
-    schedules::{
-        self, cron,
-        records::{ScheduleRecord, Schedules},
-    },
-    selection::Selector,
-    state::reader::TableReader,
+    people::access::Subject,
+    tests::{model::install_result, support::*},
 };
 use microtome_proto::{
     BatchId, Code, Generation, MaterialId, PipelineId, RunId, ScheduleId,
@@ -34,7 +37,7 @@ use microtome_proto::{
 };
 use serde_json::json;
 
-pub(super) fn pipeline_command(command: PipelineCommand) -> Command {
+pub(crate) fn pipeline_command(command: PipelineCommand) -> Command {
     Command::Pipeline(command)
 }
 
@@ -51,14 +54,14 @@ fn resume(run: &RunId) -> Command {
     pipeline_command(PipelineCommand::Resume { run: run.clone() })
 }
 
-pub(super) fn done(run: &RunId, attempt: Generation, outputs: &[&MaterialId]) -> Command {
+pub(crate) fn done(run: &RunId, attempt: Generation, outputs: &[&MaterialId]) -> Command {
     let outputs =
         outputs.iter().map(|created| Output { name: "part".to_owned(), material: (*created).clone() }).collect();
     let (result, logs) = (json!({ "method": { "version": DETECTOR_VERSION } }), Tails::default());
     Command::RunDone { run: run.clone(), attempt, outputs, result, bytes_moved: 0, logs }
 }
 
-pub(super) fn failed(run: &RunId, attempt: Generation, reason: &str) -> Command {
+pub(crate) fn failed(run: &RunId, attempt: Generation, reason: &str) -> Command {
     Command::RunFailed { run: run.clone(), attempt, reason: reason.to_owned(), logs: Tails::default() }
 }
 
@@ -85,7 +88,7 @@ impl TestCluster {
         self.view.get_record::<Batches>(id).unwrap().unwrap()
     }
 
-    pub(super) fn schedule(&self, id: &ScheduleId) -> ScheduleRecord {
+    pub(crate) fn schedule(&self, id: &ScheduleId) -> ScheduleRecord {
         self.view.get_record::<Schedules>(id).unwrap().unwrap()
     }
 
@@ -107,7 +110,7 @@ impl TestCluster {
     }
 
     /// Returns the commands that a leader proposes for due schedules.
-    pub(super) fn due(&self) -> Vec<Command> {
+    pub(crate) fn due(&self) -> Vec<Command> {
         let at = self.at();
         let fire = |(due, schedule, record): (_, ScheduleId, _)| {
             let mut handled = Default::default();
@@ -139,13 +142,13 @@ impl TestCluster {
     }
 
     /// Completes an assigned run.
-    pub(super) fn finish(&mut self, run: &RunId) {
+    pub(crate) fn finish(&mut self, run: &RunId) {
         let attempt = self.run(run).attempt;
         self.accept(done(run, attempt, &[]));
     }
 }
 
-pub(super) fn batch_over(inputs: &[&MaterialId]) -> NewBatch {
+pub(crate) fn batch_over(inputs: &[&MaterialId]) -> NewBatch {
     NewBatch {
         name: "nightly".to_owned(),
         pipeline: "tissue".to_owned(),
@@ -443,7 +446,7 @@ fn deleted_outputs_are_recomputed() {
     assert_eq!(world.batch(&again).runs.open(), 1);
 }
 
-pub(super) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch) -> CreateSchedule {
+pub(crate) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch) -> CreateSchedule {
     CreateSchedule {
         name: "nightly".to_owned(),
         cron: "* * * * *".to_owned(),
@@ -456,7 +459,7 @@ pub(super) fn every_minute(overlap: Overlap, missed: Missed, batch: CreateBatch)
 }
 
 impl TestCluster {
-    pub(super) fn create_schedule(&mut self, definition: CreateSchedule) -> ScheduleId {
+    pub(crate) fn create_schedule(&mut self, definition: CreateSchedule) -> ScheduleId {
         let is_timed = !definition.cron.is_empty();
         let next_at = is_timed.then(|| cron::next(&definition.cron, self.at()).unwrap()).flatten();
         let command = PipelineCommand::Schedule {

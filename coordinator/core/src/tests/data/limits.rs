@@ -1,12 +1,14 @@
 //! Limits of the cluster state, tested at and just above each limit.
 
-use super::{
-    accounts::{create_case, create_team, set, team, user},
-    runs_batches_and_schedules::{batch_over, every_minute, pipeline_command},
-    spaces::configure,
-    support::*,
+use crate::{
+    data::commands::{outcome::Outcome, pipelines::PipelineCommand},
+    tests::{
+        compute::runs_batches_and_schedules::{batch_over, every_minute, pipeline_command},
+        people::accounts::{create_case, create_team, set, team, user},
+        storage::spaces::configure,
+        support::*,
+    },
 };
-use crate::{outcome::Outcome, pipelines::commands::PipelineCommand};
 use microtome_proto::{
     Code, MaterialId, UserId,
     account::TeamRole,

@@ -1,23 +1,30 @@
 //! Records and log entries written by earlier versions, back to 0.1.0, stay readable.
 
-use super::support::*;
 use crate::{
-    accounts::records::{MaterialsByCase, SessionRecord, TeamRecord, UserRecord, Users},
-    cluster::records::Meta,
-    command::{Command, Proposal},
-    materials::{
-        commands::NewUpload,
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            materials::NewUpload,
+            spaces::SpaceCommand,
+        },
+        encoding::stored_records::{StateError, stored_key},
+        records::{
+            accounts::{SessionRecord, TeamRecord, UserRecord, Users},
+            cases::MaterialsByCase,
+            cluster::Meta,
+            materials::{
+                MaterialRecord, Materials,
+                replicas::{ReplicaRecord, ReplicasToDelete},
+                spec::MaterialSpec,
+            },
+            nodes::Nodes,
+            runs::{RunRecord, Runs},
+            space_files::FilesByKey,
+            spaces::SpaceRecord,
+        },
+        state::reader::{MemoryState, TableReader},
     },
-    nodes::records::Nodes,
-    replicas::records::{ReplicaRecord, ReplicasToDelete},
-    runs::records::{RunRecord, Runs},
-    spaces::{
-        commands::SpaceCommand,
-        records::{FilesByKey, SpaceRecord},
-    },
-    state::reader::{MemoryState, StateError, TableReader, stored_key},
+    tests::support::*,
 };
 use microtome_proto::{
     Generation,

@@ -1,11 +1,13 @@
 //! The protocol of the cluster state.
 
-use super::support::*;
 use crate::{
-    cluster::records::Meta,
-    command::Command,
-    old_data::since::{CLUSTERED_IDS, FIRST},
-    state::reader::{TableReader as _, stored_key, stored_record},
+    data::{
+        commands::command::Command,
+        encoding::stored_records::{stored_key, stored_record},
+        records::cluster::{FIRST, Meta},
+        state::{reader::TableReader as _, since::CLUSTERED_IDS},
+    },
+    tests::support::*,
 };
 use microtome_proto::protocol::PROTOCOL;
 

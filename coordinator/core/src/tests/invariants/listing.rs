@@ -1,15 +1,23 @@
 //! Invariants of the listing index.
 
 use crate::{
-    accounts::records::Cases,
     apply::apply,
-    cluster::records::{Meta, MetaRecord},
-    command::{Command, Proposal},
-    listing::records::{InScope, ListScope, ScopesBuilt},
-    materials::records::Materials,
-    state::{
-        key_encoding,
-        reader::{MemoryState, Table as _, TableReader as _, stored_key, stored_record},
+    data::{
+        commands::command::{Command, Proposal},
+        encoding::{
+            key_encoding,
+            stored_records::{Table as _, stored_key, stored_record},
+        },
+        records::{
+            cases::Cases,
+            cluster::{Meta, MetaRecord},
+            listing::{InScope, ListScope, ScopesBuilt},
+            materials::Materials,
+        },
+        state::{
+            reader::{MemoryState, TableReader as _},
+            since,
+        },
     },
 };
 use microtome_proto::Timestamp;
@@ -29,9 +37,7 @@ pub(super) fn check(view: &MemoryState) {
             for (key, value) in &record.spec.terms.metadata {
                 let scope = ListScope::MaterialsWith(key, value).text();
                 let entry = (scope, key_encoding::newest_first(record.sequence));
-                if meta.protocol() < crate::old_data::since::SELECTIONS
-                    || view.get_record::<InScope>(&entry).unwrap().is_some()
-                {
+                if meta.protocol() < since::SELECTIONS || view.get_record::<InScope>(&entry).unwrap().is_some() {
                     expected.insert(entry, id.to_string());
                 }
             }

@@ -6,43 +6,48 @@ mod trash_and_holds;
 mod worklist;
 
 use crate::{
-    accounts::{
-        case_numbers::{CasesByNumber, number_in_team},
+    changes::set_aside::FIRST_SEQUENCE,
+    data::{
+        encoding::{
+            key_encoding,
+            stored_records::{Table, stored_key, stored_record},
+        },
         records::{
-            Cases, CasesOfTeam, DeletedCases, MaterialsByCase, Sessions, SessionsByExpiry, SessionsOfUser, Teams,
-            TeamsOfUser, Users, UsersByName,
+            accounts::{Sessions, SessionsByExpiry, SessionsOfUser, Teams, TeamsOfUser, Users, UsersByName},
+            arrivals::{Departures, FormerIds, InheritedAliases, InheritedIdentities, SlideParts, UnsettledUploads},
+            cases::{Cases, CasesByNumber, CasesOfTeam, DeletedCases, MaterialsByCase},
+            cluster::Meta,
+            intake::AwaitedKeys,
+            materials::{
+                ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections,
+                replicas::{
+                    DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NodeTotals, NotFullyReplicated,
+                    ReplicasByNode, ReplicasToDelete, TotalsRecord,
+                },
+                state::FileState,
+            },
+            nodes::Nodes,
+            requests::{RequestRecord, Requests},
+            retention::MaterialsByExpiry,
+            runs::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
+            schedules::{DueSchedules, TriggeredSchedules},
+            second_copies::{AwaitedCopies, SingleCopies},
+            second_sites::Conflicts,
+            space_files::{FilesByKey, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals},
+            spaces::{FormerAddresses, Spaces, owner_text},
+            tombstones::{DeletedByAge, DeletedMaterials},
+        },
+        state::{
+            index_updates::{IndexEntries, reindex},
+            reader::{MemoryState, TableReader},
+            since,
+            transaction::StateTransaction,
         },
     },
-    arrivals::records::{
-        Departures, FormerIds, InheritedAliases, InheritedIdentities, SlideParts, UnsettledUploads, add_to_index,
-    },
-    cluster::records::Meta,
-    idempotency::{RequestRecord, Requests},
-    intake::records::AwaitedKeys,
-    materials::{
-        records::{ConcatRole, MaterialRecord, Materials, MaterialsByAge, PendingConcatenations, PendingInspections},
-        state::FileState,
-        tombstones::{DeletedByAge, DeletedMaterials},
-    },
-    nodes::records::{NodeTotals, Nodes, TotalsRecord},
-    old_data::since,
-    replicas::records::{
-        DamagedReplicas, IncomingReplicaRecord, IncomingReplicas, NotFullyReplicated, ReplicasByNode, ReplicasToDelete,
-    },
-    retention::records::MaterialsByExpiry,
-    runs::records::{Runs, RunsOnNode, SuspendedRuns, WaitingRuns},
-    schedules::records::{DueSchedules, TriggeredSchedules},
-    second_copies::records::{AwaitedCopies, SingleCopies},
-    second_sites::conflicts::Conflicts,
-    spaces::records::{
-        FilesByKey, FormerAddresses, MaterialsByHash, MaterialsBySpace, OwnerTotals, SpaceTotals, Spaces, owner_text,
-    },
-    standby::set_aside::FIRST_SEQUENCE,
-    state::{
-        index_updates::{IndexEntries, reindex},
-        key_encoding,
-        reader::{MemoryState, Table, TableReader, stored_key, stored_record},
-        transaction::StateTransaction,
+    laboratory::{
+        arrivals::{self, index::add_to_index},
+        cases::numbers::number_in_team,
+        intake,
     },
 };
 use microtome_proto::{
@@ -423,9 +428,9 @@ fn check_arrivals(view: &MemoryState) {
     for (id, record) in view.scan_records::<Materials>(&[], None).map(Result::unwrap) {
         add_to_index(&mut index, &id, &record).unwrap();
         if view.get_record::<Meta>(&()).unwrap().unwrap().protocol() >= ONE_TRASH {
-            crate::arrivals::records::add_removed_copy_to_index(&mut index, &id, &record).unwrap();
+            arrivals::index::add_removed_copy_to_index(&mut index, &id, &record).unwrap();
         }
-        crate::intake::records::add_to_index(&mut index, &id, &record).unwrap();
+        intake::index::add_to_index(&mut index, &id, &record).unwrap();
     }
     let mut rebuilt = StateTransaction::new(view);
     reindex(&mut rebuilt, &IndexEntries::default(), index);

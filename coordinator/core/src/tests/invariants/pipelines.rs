@@ -1,20 +1,17 @@
 //! Invariants of split runs, pipelines, batches and schedules.
 
 use super::Expected;
-use crate::{
-    batches::{
-        backlog::BatchesWithBacklog,
-        records::{Batches, RunsByBatch},
+use crate::data::{
+    encoding::key_encoding,
+    records::{
+        batches::{Batches, BatchesWithBacklog, RunsByBatch},
+        materials::Materials,
+        pipelines::Pipelines,
+        requests::{RequestRecord, Requests},
+        runs::{RunRecord, RunSplit, Runs},
+        schedules::{DueSchedules, Schedules, TriggeredSchedules},
     },
-    idempotency::{RequestRecord, Requests},
-    materials::records::Materials,
-    pipelines::records::Pipelines,
-    runs::records::{RunRecord, RunSplit, Runs},
-    schedules::records::{DueSchedules, Schedules, TriggeredSchedules},
-    state::{
-        key_encoding,
-        reader::{MemoryState, TableReader},
-    },
+    state::reader::{MemoryState, TableReader},
 };
 use microtome_proto::{
     RunId,

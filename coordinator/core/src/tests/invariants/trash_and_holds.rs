@@ -2,21 +2,22 @@
 
 use super::Expected;
 use crate::{
-    access::Place,
-    cluster::records::Meta,
-    deletions::{
-        giving_way::{KeptBytes, KeptOnNode, Turn},
-        records::{Deletions, KeptCases, KeptFiles, KeptIds, KeptInPlace, KeptTotals},
+    data::{
+        encoding::stored_records::Table as _,
+        records::{
+            cluster::Meta,
+            deletions::{
+                Deletions, KeptBytes, KeptCases, KeptFiles, KeptIds, KeptInPlace, KeptOnNode, KeptTotals, Turn,
+            },
+            holds::ClaimedFiles,
+            materials::{Materials, replicas::TotalsRecord},
+            place::Place,
+            retention::{ChangedPeriods, EndsWithPlace, ExpiringWithPlace},
+            spaces::CaseOrSpace,
+        },
+        state::reader::{MemoryState, TableReader as _},
     },
-    holds::records::ClaimedFiles,
-    materials::records::Materials,
-    nodes::records::TotalsRecord,
-    retention::{
-        lifetime::Lifetime,
-        place_periods::{ChangedPeriods, EndsWithPlace, ExpiringWithPlace},
-    },
-    spaces::records::CaseOrSpace,
-    state::reader::{MemoryState, Table as _, TableReader as _},
+    safekeeping::retention::lifetime::Lifetime,
 };
 use microtome_proto::protocol::ONE_TRASH;
 use std::collections::{BTreeMap, BTreeSet};

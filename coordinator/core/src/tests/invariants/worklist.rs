@@ -1,11 +1,13 @@
 //! Notes, notices and seen marks end with what they are on.
 
-use crate::{
-    accounts::records::Cases,
-    intake::records::PendingIntake,
-    materials::records::Materials,
+use crate::data::{
+    records::{
+        cases::Cases,
+        intake::PendingIntake,
+        materials::Materials,
+        worklist::{Notes, Notices, SlideReaders, Topic},
+    },
     state::reader::{StateReader, TableReader as _},
-    worklist::records::{Notes, Notices, SlideReaders, Topic},
 };
 
 pub(super) fn check(view: &dyn StateReader, is_mirrored: bool) {

@@ -1,18 +1,21 @@
 //! Concurrent edits, history, limits and removal of annotations.
 
-use super::support::*;
 use crate::{
-    annotations::{
-        commands::{AnnotationEdit, AnnotationEdits},
-        records::{
+    data::{
+        commands::{
+            annotations::{AnnotationEdit, AnnotationEdits},
+            command::Command,
+            outcome::Outcome,
+        },
+        encoding::stored_records::Table as _,
+        records::annotations::{
             AnnotationHistory, AnnotationTotals, AnnotationTotalsRecord, Annotations, AnnotationsById,
             AnnotationsToDelete,
         },
-        views,
+        state::reader::TableReader as _,
     },
-    command::Command,
-    outcome::Outcome,
-    state::reader::{Table as _, TableReader as _},
+    laboratory::annotations::pages,
+    tests::support::*,
 };
 use microtome_proto::{
     Code, MaterialId,
@@ -43,12 +46,12 @@ fn no_edit_overwrites_a_version_that_its_author_has_not_seen() {
             "{why}"
         );
     }
-    let history = views::page::<AnnotationHistory>(&world.view, &slide, 0, true).unwrap().items;
+    let history = pages::page::<AnnotationHistory>(&world.view, &slide, 0, true).unwrap().items;
     assert_eq!(
         history.iter().map(|old| (old.version, old.feature.is_some())).collect::<Vec<_>>(),
         [(1, true), (2, true), (3, false)]
     );
-    let since = |version| views::page::<Annotations>(&world.view, &slide, version, true).unwrap().items.len();
+    let since = |version| pages::page::<Annotations>(&world.view, &slide, version, true).unwrap().items.len();
     assert_eq!([since(0), since(3), since(4)], [1, 1, 0]);
 }
 
@@ -64,7 +67,7 @@ fn at_the_limits_the_oldest_history_is_dropped_and_new_annotations_are_rejected(
     );
     assert_eq!(world.rejected(edit(&slide, &["b"], None, Some("1"))), Code::TooLarge);
     world.accept(edit(&slide, &["a"], Some(2), Some("3")));
-    let history = views::page::<AnnotationHistory>(&world.view, &slide, 0, true).unwrap().items;
+    let history = pages::page::<AnnotationHistory>(&world.view, &slide, 0, true).unwrap().items;
     assert_eq!(history.iter().map(|old| old.version).collect::<Vec<_>>(), [2]);
 }
 

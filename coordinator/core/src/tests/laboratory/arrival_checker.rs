@@ -1,8 +1,13 @@
 //! What must hold after any history of senders, rules, people, schedules and lost nodes. It reads only the materials and
 //! runs, and knows nothing of how arrivals are remembered.
 
-use super::test_cluster::TestCluster;
-use crate::{materials::records::Materials, runs::records::Runs, state::reader::TableReader as _};
+use crate::{
+    data::{
+        records::{materials::Materials, runs::Runs},
+        state::reader::TableReader as _,
+    },
+    tests::test_cluster::TestCluster,
+};
 use microtome_proto::{CaseId, LastingId};
 
 /// What the people of a history know about one slide.

@@ -1,36 +1,40 @@
 //! Seeded histories: senders send, repeat, rename and complete slides, while a rule files them, people correct them,
 //! schedules fire and nodes are lost.
 
-use super::{
-    accounts,
-    arrival_checker::{self, SlideTruth},
-    batch_inputs_and_outputs::{in_space, on_arrival},
-    invariants,
-    support::{create, histories, lab, owned, remove, replica_gone, token_of, under},
-    test_cluster::TestCluster,
-};
+use super::arrival_checker::{self, SlideTruth};
 use crate::{
-    accounts::{commands::AccountCommand, records::Cases},
-    annotations::{
-        commands::{AnnotationEdit, AnnotationEdits},
-        rescale::Scale,
+    data::{
+        commands::{
+            accounts::AccountCommand,
+            annotations::{AnnotationEdit, AnnotationEdits},
+            arrivals::{ArrivalCommand, Comparison},
+            command::Command,
+            deletions::{DeletionCommand, Way},
+            intake::IntakeCommand,
+            outcome::Outcome,
+            pipelines::PipelineCommand,
+        },
+        encoding::{participation::DeletedWith, stored_records::Table},
+        records::{
+            arrivals::UnsettledUploads,
+            cases::Cases,
+            intake::PendingIntake,
+            materials::{
+                Materials, PendingInspections,
+                lineage::{Scale, Via},
+            },
+            runs::WaitingRuns,
+            schedules::Schedules,
+        },
+        state::{catalog::TABLES, reader::TableReader as _},
     },
-    arrivals::{commands::ArrivalCommand, records::UnsettledUploads, settle::Comparison},
-    command::Command,
-    deletions::commands::{DeletionCommand, Way},
-    intake::{commands::IntakeCommand, plan::next_step, records::PendingIntake},
-    materials::{
-        lineage::Via,
-        records::{Materials, PendingInspections},
-    },
-    outcome::Outcome,
-    pipelines::commands::PipelineCommand,
-    runs::records::WaitingRuns,
-    schedules::records::Schedules,
-    state::{
-        catalog::TABLES,
-        participation::DeletedWith,
-        reader::{Table, TableReader as _},
+    laboratory::intake::plan::next_step,
+    tests::{
+        compute::batch_inputs_and_outputs::{in_space, on_arrival},
+        invariants,
+        people::accounts,
+        support::{create, histories, lab, owned, remove, replica_gone, token_of, under},
+        test_cluster::TestCluster,
     },
 };
 use microtome_proto::{

@@ -1,14 +1,13 @@
 //! A team with an intake rule, whose slides are taken in as the leader does it.
 
-use super::{
-    accounts,
-    support::{create, lab, owned, under},
-    test_cluster::TestCluster,
-};
 use crate::{
-    command::Command,
-    intake::{commands::IntakeCommand, plan::next_step, views::case_of},
-    outcome::Outcome,
+    data::commands::{command::Command, intake::IntakeCommand, outcome::Outcome},
+    laboratory::intake::{case_files::case_of, numbers, plan::next_step},
+    tests::{
+        people::accounts,
+        support::{create, lab, owned, under},
+        test_cluster::TestCluster,
+    },
 };
 use microtome_proto::{
     MaterialId, NodeId, TeamId,
@@ -32,7 +31,7 @@ impl Laboratory {
         let team = accounts::team(&mut world, &leader);
         let rule = from_value(json!({ "examples": [example], "from_members": false, "spaces": ["lab"], "notify": [] }))
             .unwrap();
-        crate::intake::numbers::check_new_examples(&rule, &Default::default()).unwrap();
+        numbers::check_new_examples(&rule, &Default::default()).unwrap();
         world.accept(Command::Intake(IntakeCommand::SetRule { team: team.clone(), rule }));
         Self { world, team, node }
     }

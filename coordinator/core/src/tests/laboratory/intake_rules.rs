@@ -2,10 +2,9 @@
 
 use super::intake_laboratory::Laboratory;
 use crate::{
-    access::Subject,
-    command::Command,
-    intake::commands::IntakeCommand,
-    selection::{Selected, Selector},
+    compute::selection::{Selected, Selector},
+    data::commands::{command::Command, intake::IntakeCommand},
+    people::access::Subject,
 };
 use microtome_proto::selection::Selection;
 use serde_json::{from_value, json};

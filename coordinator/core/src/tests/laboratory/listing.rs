@@ -1,23 +1,22 @@
 //! Listing for callers who may see only a few of many records.
 
-use super::{
-    accounts::{case, team, user, with_terms},
-    invariants,
-    recovery::adopt,
-    support::*,
-};
 use crate::{
-    access::Subject,
-    cluster::{
-        create_or_restore::{FoundingRecord, found_from},
-        records::Meta,
+    data::{
+        commands::{command::Command, outcome::Outcome, runs::NewRun},
+        records::{
+            cluster::{FoundingRecord, Meta},
+            listing::{InScope, ScopesBuilt},
+        },
+        state::{reader::TableReader as _, since::CLUSTERED_IDS},
     },
-    command::Command,
-    listing::records::{InScope, ScopesBuilt},
-    old_data::since::CLUSTERED_IDS,
-    outcome::Outcome,
-    runs::commands::NewRun,
-    state::reader::TableReader as _,
+    people::access::Subject,
+    storage::cluster::create_or_restore::found_from,
+    tests::{
+        invariants,
+        people::accounts::{case, team, user, with_terms},
+        safekeeping::recovery::adopt,
+        support::*,
+    },
 };
 use microtome_proto::{
     ClusterId, Generation, MaterialId, RunId,

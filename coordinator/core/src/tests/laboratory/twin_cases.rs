@@ -1,15 +1,20 @@
 //! Cases whose numbers became one with protocol 9.
 
-use super::{accounts, test_cluster::TestCluster};
 use crate::{
-    accounts::{
-        case_numbers::{case_with_number, cases_with_number},
-        commands::{AccountCommand, NewCase},
+    data::{
+        commands::{
+            accounts::{AccountCommand, NewCase},
+            command::Command,
+        },
+        records::cluster::Meta,
+        state::{
+            reader::TableReader as _,
+            since::{ARRIVALS, GRANTS},
+            transaction::StateTransaction,
+        },
     },
-    cluster::records::Meta,
-    command::Command,
-    old_data::since::{ARRIVALS, GRANTS},
-    state::{reader::TableReader as _, transaction::StateTransaction},
+    laboratory::cases::numbers::{case_with_number, cases_with_number},
+    tests::{people::accounts, test_cluster::TestCluster},
 };
 use microtome_proto::Code;
 

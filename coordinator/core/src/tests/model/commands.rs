@@ -2,36 +2,30 @@
 
 use super::{Model, Step};
 use crate::{
-    accounts::{
-        commands::{AccountCommand, NewCase},
-        provider_login::ProviderLogin,
-        records::StoredPasswordHash,
-        registration_and_removal_commands::ProviderUser,
+    data::{
+        commands::{
+            accounts::{AccountCommand, NewCase, ProviderLogin},
+            admission::AdmissionCommand,
+            command::Command,
+            intake::{Filing, IntakeCommand},
+            materials::{NewConcatenation, NewUpload},
+            registration_and_removal::ProviderUser,
+            retention::RetentionCommand,
+            runs::NewRun,
+            second_copies::SecondCopyCommand,
+            spaces::SpaceCommand,
+            worklist::WorklistCommand,
+        },
+        records::{
+            accounts::StoredPasswordHash,
+            materials::{MaterialRecord, Materials, intake::CaseRelation, spec::MaterialSpec},
+            retention::MaterialsByExpiry,
+            runs::{RunOptions, Runs},
+            worklist::{NoteContent, Topic},
+        },
+        state::reader::TableReader,
     },
-    admission::commands::AdmissionCommand,
-    command::Command,
-    intake::{
-        commands::{Filing, IntakeCommand},
-        records::CaseRelation,
-    },
-    materials::{
-        commands::{NewConcatenation, NewUpload},
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
-    },
-    retention::{commands::RetentionCommand, records::MaterialsByExpiry},
-    runs::{
-        commands::NewRun,
-        records::{RunOptions, Runs},
-    },
-    second_copies::commands::SecondCopyCommand,
-    spaces::commands::SpaceCommand,
-    state::reader::TableReader,
     tests::support::*,
-    worklist::{
-        commands::WorklistCommand,
-        records::{NoteContent, Topic},
-    },
 };
 use microtome_proto::{
     CaseId, Generation, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,

@@ -1,7 +1,7 @@
 //! Applies random valid and invalid commands and checks the invariants.
 
 mod commands;
-mod pipelines;
+pub(crate) mod pipelines;
 mod recovery;
 mod trash_and_holds;
 mod two_sites;
@@ -12,28 +12,29 @@ pub(super) use pipelines::install_result;
 
 use super::{invariants, support::*};
 use crate::{
-    accounts::{
-        commands::{AccountCommand, NewCase},
-        records::StoredPasswordHash,
-    },
     apply::apply,
-    cluster::records::{Meta, MetaRecord},
-    command::{Command, Proposal},
-    deletions::commands::DeletionCommand,
-    materials::{
-        commands::{NewConcatenation, NewUpload},
-        records::{MaterialRecord, Materials},
-        spec::MaterialSpec,
+    data::{
+        commands::{
+            accounts::{AccountCommand, NewCase},
+            command::{Command, Proposal},
+            deletions::DeletionCommand,
+            materials::{NewConcatenation, NewUpload},
+            outcome::Outcome,
+            pipelines::PipelineCommand,
+            retention::RetentionCommand,
+            runs::NewRun,
+            worklist::WorklistCommand,
+        },
+        records::{
+            accounts::StoredPasswordHash,
+            cluster::{Meta, MetaRecord},
+            materials::{MaterialRecord, Materials, replicas::ReplicaRecord, spec::MaterialSpec},
+            nodes::Nodes,
+            space_files::SpaceTotals,
+            spaces::Spaces,
+        },
+        state::reader::{MemoryState, StateChange, StateReader, TableReader},
     },
-    nodes::records::Nodes,
-    outcome::Outcome,
-    pipelines::commands::PipelineCommand,
-    replicas::records::ReplicaRecord,
-    retention::commands::RetentionCommand,
-    runs::commands::NewRun,
-    spaces::records::{SpaceTotals, Spaces},
-    state::reader::{MemoryState, StateChange, StateReader, TableReader},
-    worklist::commands::WorklistCommand,
 };
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, NodeId, RunId, TeamId, UserId,
@@ -153,7 +154,7 @@ impl Model {
 
     /// Returns the previous records of the changed materials.
     fn touched(&self, changes: &[StateChange]) -> BTreeMap<MaterialId, MaterialRecord> {
-        use crate::state::reader::Table;
+        use crate::data::encoding::stored_records::Table;
         changes
             .iter()
             .filter(|(key, _)| key[0] == Materials::TAG)

@@ -2,15 +2,23 @@
 
 use super::Model;
 use crate::{
-    attributes::{apply::AttributeRows, describing::DescribeColumns, records::ColumnPlace},
-    batches::backlog::{BatchesWithBacklog, NewBacklog},
-    command::Command,
-    materials::records::Materials,
-    notifications::Notifications,
-    pipelines::commands::{NewBatch, PipelineCommand, ScheduledAction},
-    runs::records::RunOptions,
-    schedules::records::Schedules,
-    state::reader::TableReader,
+    compute::batches::steps,
+    data::{
+        commands::{
+            attributes::{AttributeRows, DescribeColumns},
+            command::Command,
+            pipelines::{NewBatch, PipelineCommand, ScheduledAction},
+        },
+        records::{
+            attributes::ColumnPlace,
+            batches::{BatchesWithBacklog, NewBacklog},
+            materials::Materials,
+            notifications::Notifications,
+            runs::RunOptions,
+            schedules::Schedules,
+        },
+        state::reader::TableReader,
+    },
     tests::support::*,
 };
 use microtome_proto::{
@@ -47,7 +55,7 @@ impl Model {
         if kind >= 97
             && b % 2 == 1
             && let Some(waiting) = self.view.scan_keys::<BatchesWithBacklog>(&[], None).last()
-            && let Some(mut planned) = crate::batches::steps::plan(&self.view, &waiting.unwrap(), self.at()).unwrap()
+            && let Some(mut planned) = steps::plan(&self.view, &waiting.unwrap(), self.at()).unwrap()
         {
             planned.step.items.truncate(usize::from(c % 3) + 1);
             return Command::Pipeline(PipelineCommand::ContinueBatch(planned.step));

@@ -2,8 +2,12 @@
 
 use super::Model;
 use crate::{
-    command::Command, materials::records::Materials, recovery::commands::RecoveryCommand, runs::records::Runs,
-    state::reader::TableReader, tests::support::*,
+    data::{
+        commands::{command::Command, recovery::RecoveryCommand},
+        records::{materials::Materials, runs::Runs},
+        state::reader::TableReader,
+    },
+    tests::support::*,
 };
 use microtome_proto::{Generation, MaterialId, NodeId, Timestamp};
 use std::collections::BTreeSet;

@@ -2,16 +2,22 @@
 
 use super::Model;
 use crate::{
-    accounts::commands::{AccountCommand, CaseChanges},
-    command::Command,
-    deletions::{
-        commands::{DeletionCommand, Way},
-        records::{KeptCases, KeptIds},
+    data::{
+        commands::{
+            accounts::{AccountCommand, CaseChanges},
+            command::Command,
+            deletions::{DeletionCommand, Way},
+            retention::RetentionCommand,
+            spaces::SpaceCommand,
+        },
+        records::{
+            deletions::{KeptCases, KeptIds},
+            spaces::CaseOrSpace,
+        },
+        state::reader::TableReader as _,
     },
-    retention::{commands::RetentionCommand, plan::due_at},
-    spaces::{commands::SpaceCommand, records::CaseOrSpace},
-    state::reader::TableReader as _,
-    tests::slips::change_hold,
+    safekeeping::retention::plan::due_at,
+    tests::changes::slips::change_hold,
 };
 use microtome_proto::MaterialId;
 use serde_json::json;

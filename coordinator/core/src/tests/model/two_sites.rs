@@ -2,33 +2,42 @@
 
 use super::{Model, Step};
 use crate::{
-    accounts::records::{Cases, DeletedCases, Teams, Users},
     apply::apply,
-    batches::{backlog::NewBacklog, records::RunsByBatch, steps},
-    cluster::records::{Meta, MetaRecord},
-    command::{Command, Proposal},
-    deletions::commands::{DeletionCommand, Way},
-    intake::records::PendingIntake,
-    materials::records::{Materials, PendingConcatenations},
-    outcome::Outcome,
-    pipelines::commands::{NewBatch, PipelineCommand},
-    runs::records::Runs,
-    spaces::webhooks::records::{SpaceMessages, SpaceWebhooks},
-    standby::{
-        commands::{CopyTerms, StandbyCommand},
+    changes::standby::{
         kinds::{KINDS, MIRRORED_TABLES},
         pages::RecordPage,
         receive::differences,
-        records::role,
     },
-    state::{
-        journal::Journal,
-        reader::{StateReader as _, Table, TableReader as _, stored_key, stored_record},
+    compute::batches::steps,
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            deletions::{DeletionCommand, Way},
+            outcome::Outcome,
+            pipelines::{NewBatch, PipelineCommand},
+            standby::{CopyTerms, StandbyCommand},
+        },
+        encoding::stored_records::{Table, stored_key, stored_record},
+        records::{
+            accounts::{Teams, Users},
+            batches::{NewBacklog, RunsByBatch},
+            cases::{Cases, DeletedCases},
+            cluster::{Meta, MetaRecord},
+            intake::PendingIntake,
+            materials::{Materials, PendingConcatenations},
+            runs::Runs,
+            webhooks::{SpaceMessages, SpaceWebhooks},
+        },
+        state::{
+            journal::Journal,
+            reader::{StateReader as _, TableReader as _},
+        },
     },
+    storage::cluster::role::role,
     tests::{
-        accounts::{create_case, create_team},
+        compute::runs_batches_and_schedules::batch_over,
         invariants,
-        runs_batches_and_schedules::batch_over,
+        people::accounts::{create_case, create_team},
         support::{create, histories, verified},
     },
 };

@@ -3,28 +3,27 @@
 
 use super::Model;
 use crate::{
-    accounts::records::{Cases, DeletedCases},
-    annotations::records::AnnotationsById,
     apply::apply,
-    cluster::records::Meta,
-    command::{Command, Proposal},
-    deletions::{
-        commands::{DeletionCommand, Way},
-        records::{Deletions, KeptCases, KeptFiles},
+    data::{
+        commands::{
+            command::{Command, Proposal},
+            deletions::{DeletionCommand, Way},
+            outcome::Outcome,
+            retention::RetentionCommand,
+        },
+        encoding::{key_encoding, stored_records::Table as _},
+        records::{
+            annotations::AnnotationsById,
+            cases::{Cases, DeletedCases},
+            cluster::Meta,
+            deletions::{Deletions, KeptCases, KeptFiles},
+            materials::{MaterialRecord, Materials, state::FileState},
+            runs::Runs,
+            shares::Shares,
+            worklist::Notes,
+        },
+        state::reader::{MemoryState, TableReader as _},
     },
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
-    },
-    outcome::Outcome,
-    retention::commands::RetentionCommand,
-    runs::records::Runs,
-    shares::records::Shares,
-    state::{
-        key_encoding,
-        reader::{MemoryState, Table as _, TableReader as _},
-    },
-    worklist::records::Notes,
 };
 use microtome_proto::{MaterialId, protocol::ONE_TRASH};
 use std::collections::BTreeMap;

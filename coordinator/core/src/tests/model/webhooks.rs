@@ -2,18 +2,20 @@
 
 use super::{Model, Step};
 use crate::{
-    command::Command,
-    materials::records::{Materials, PendingInspections},
-    spaces::{
-        commands::SpaceCommand,
-        records::{MaterialsBySpace, Spaces},
-        webhooks::{
-            announcing::is_outdated,
-            apply::{Fate, WebhookStep},
-            records::{SpaceMessages, SpaceWebhooks, WebhookQueues},
+    data::{
+        commands::{
+            command::Command,
+            spaces::{Fate, SpaceCommand, WebhookStep},
         },
+        records::{
+            materials::{Materials, PendingInspections},
+            space_files::MaterialsBySpace,
+            spaces::Spaces,
+            webhooks::{SpaceMessages, SpaceWebhooks, WebhookQueues},
+        },
+        state::reader::TableReader as _,
     },
-    state::reader::TableReader as _,
+    storage::spaces::webhooks::announcing::is_outdated,
     tests::support::{create, histories, under, verified},
 };
 use microtome_proto::{

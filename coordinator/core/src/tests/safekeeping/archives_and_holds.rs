@@ -1,17 +1,16 @@
 //! Archiving, restoring, and protection against deletion.
 
-use super::{invariants, support::*};
 use crate::{
-    accounts::{commands::AccountCommand, registration_and_removal_commands::UserLifecycleCommand},
-    archive::{
-        commands::ArchiveCommand,
-        policy::{ArchivePolicy, find_unused},
-        tasks::ArchiveTasks,
+    data::{
+        commands::{
+            accounts::AccountCommand, archive::ArchiveCommand, command::Command,
+            registration_and_removal::UserLifecycleCommand,
+        },
+        records::{archives::ArchiveTasks, audit::Audit, materials::Materials},
+        state::reader::TableReader as _,
     },
-    audit::records::Audit,
-    command::Command,
-    materials::records::Materials,
-    state::reader::TableReader as _,
+    safekeeping::archive::policy::{ArchivePolicy, find_unused},
+    tests::{invariants, support::*},
 };
 use microtome_proto::{
     MaterialId,

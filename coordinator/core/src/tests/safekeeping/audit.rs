@@ -1,34 +1,34 @@
 //! The audit log: who gets an entry, a file's history, the hash chain, and files of old entries.
 
-use super::{
-    accounts::{case, team, user},
-    support::*,
-};
 use crate::{
-    accounts::{
-        commands::{AccountCommand, CaseChanges},
-        records::Cases,
-    },
+    answers::audit::AuditPager,
     apply::apply,
-    audit::{
-        commands::AuditCommand,
-        files::next_file,
-        filters::AuditFilters,
-        records::{Audit, AuditChain, AuditFile, AuditRecord},
-        run_inputs::FOLDER_FILES_PER_COMMAND,
-        views::AuditPager,
+    changes::{audit::files::next_file, old_data::audit_entries::older_entries},
+    data::{
+        commands::{
+            accounts::{AccountCommand, CaseChanges},
+            audit::AuditCommand,
+            command::{Command, Proposal},
+            outcome::Outcome,
+            s3::S3Command,
+            spaces::SpaceCommand,
+        },
+        encoding::stored_records::stored_key,
+        records::{
+            actor::Actor,
+            audit::{Audit, AuditChain, AuditFile, AuditRecord},
+            cases::Cases,
+            cluster::{FoundingRecord, Meta},
+            runs::RunOptions,
+        },
+        state::{reader::TableReader as _, since},
     },
-    cluster::{
-        create_or_restore::{FoundingRecord, found_from},
-        records::Meta,
+    safekeeping::audit::{filters::AuditFilters, run_inputs::FOLDER_FILES_PER_COMMAND},
+    storage::cluster::create_or_restore::found_from,
+    tests::{
+        people::accounts::{case, team, user},
+        support::*,
     },
-    command::{Actor, Command, Proposal},
-    old_data::{audit_entries::older_entries, since},
-    outcome::Outcome,
-    runs::records::RunOptions,
-    s3::commands::S3Command,
-    spaces::commands::SpaceCommand,
-    state::reader::{TableReader as _, stored_key},
 };
 use microtome_proto::{
     ClusterId, Code, MaterialId, NodeId,
@@ -42,7 +42,7 @@ use microtome_proto::{
 use serde_json::{Value, from_value, json};
 use std::sync::Arc;
 
-pub(super) fn by(world: &mut TestCluster, name: &str, command: Command) -> Outcome {
+pub(crate) fn by(world: &mut TestCluster, name: &str, command: Command) -> Outcome {
     let by = Some(Actor { name: name.to_owned(), user: None, address: "10.0.0.7".to_owned() });
     let (changes, outcome) = apply(&world.view, &Proposal { at: world.at(), by, command }).unwrap();
     world.write(changes);
@@ -50,7 +50,7 @@ pub(super) fn by(world: &mut TestCluster, name: &str, command: Command) -> Outco
 }
 
 /// Returns the matching entries, newest first, from pages of two.
-pub(super) fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
+pub(crate) fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
     let search: AuditFilter = from_value(search).unwrap();
     let filters = Arc::new(filters(world, &search));
     let (mut entries, mut cursor) = (Vec::new(), None);
@@ -66,7 +66,7 @@ pub(super) fn entries(world: &TestCluster, search: Value) -> Vec<ChainedEntry> {
     }
 }
 
-pub(super) fn filters(world: &TestCluster, search: &AuditFilter) -> AuditFilters {
+pub(crate) fn filters(world: &TestCluster, search: &AuditFilter) -> AuditFilters {
     let mut filters = AuditFilters::new(search);
     filters.look_up(&world.snapshot()).unwrap();
     if filters.has_names() {
@@ -75,7 +75,7 @@ pub(super) fn filters(world: &TestCluster, search: &AuditFilter) -> AuditFilters
     filters
 }
 
-pub(super) fn actions(world: &TestCluster, search: Value) -> Vec<String> {
+pub(crate) fn actions(world: &TestCluster, search: Value) -> Vec<String> {
     entries(world, search).into_iter().rev().map(|entry| entry.act).collect()
 }
 

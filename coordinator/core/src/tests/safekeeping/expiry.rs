@@ -1,12 +1,10 @@
 //! Expiry of materials by date and by idle timeout.
 
-use super::support::*;
 use crate::{
-    command::Command,
-    nodes::observations::Observations,
-    outcome::Outcome,
-    replicas::inventory::reconcile_inventory,
-    retention::{commands::RetentionCommand, idle_expiry::touch_before_removal},
+    data::commands::{command::Command, outcome::Outcome, retention::RetentionCommand},
+    safekeeping::{recovery::inventory::reconcile_inventory, retention::idle_expiry::touch_before_removal},
+    storage::nodes::observations::Observations,
+    tests::support::*,
 };
 use microtome_proto::{
     Code, MaterialId, NodeId, Timestamp,

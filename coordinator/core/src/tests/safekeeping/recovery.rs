@@ -1,21 +1,29 @@
 //! Recovery when the cluster state was restored or lost and nodes hold unknown data.
 
-use super::{invariants, simulated_cluster::Simulation, support::*};
 use crate::{
-    accounts::{commands::AccountCommand, records::StoredPasswordHash},
-    cluster::{create_or_restore::had_users, records::Meta},
-    command::Command,
-    materials::{
-        commands::NewUpload,
-        tombstones::{DELETED_KEPT_MS, DeletedByAge, DeletedMaterials},
+    data::{
+        commands::{
+            accounts::AccountCommand,
+            command::Command,
+            materials::NewUpload,
+            outcome::Outcome,
+            pipelines::PipelineCommand,
+            recovery::{Adoption, RecoveryCommand},
+            retention::RetentionCommand,
+        },
+        records::{
+            accounts::StoredPasswordHash,
+            cluster::Meta,
+            space_files::FilesByKey,
+            tombstones::{DeletedByAge, DeletedMaterials},
+        },
+        state::reader::TableReader as _,
     },
-    nodes::observations::Observations,
-    outcome::Outcome,
-    pipelines::commands::PipelineCommand,
-    recovery::commands::{Adoption, RecoveryCommand},
-    retention::commands::RetentionCommand,
-    spaces::records::FilesByKey,
-    state::reader::TableReader as _,
+    storage::{
+        cluster::create_or_restore::had_users, materials::tombstones::DELETED_KEPT_MS,
+        nodes::observations::Observations,
+    },
+    tests::{invariants, simulated_cluster::Simulation, support::*},
 };
 use microtome_proto::{
     CaseId, Code, Generation, MaterialId, RunId, UserId,
@@ -23,7 +31,7 @@ use microtome_proto::{
     recovery::FoundMaterial,
 };
 
-pub(super) fn adopt(world: &mut TestCluster, found: &FoundMaterial) -> Adoption {
+pub(crate) fn adopt(world: &mut TestCluster, found: &FoundMaterial) -> Adoption {
     let generation = Generation(200);
     world.accept(Command::Recovery(RecoveryCommand::RaiseCounters { generation }));
     let materials = vec![found.clone()];

@@ -1,15 +1,15 @@
 //! Concatenation of partial uploads: acknowledgement, placement and cleanup.
 
-use super::support::*;
 use crate::{
-    access::Subject,
-    command::Command,
-    concatenation::node_choice,
-    materials::{commands::NewConcatenation, records::PendingConcatenations},
-    outcome::Outcome,
-    placement,
-    replicas::inventory::reconcile_inventory,
-    state::reader::TableReader as _,
+    data::{
+        commands::{command::Command, materials::NewConcatenation, outcome::Outcome},
+        records::materials::PendingConcatenations,
+        state::reader::TableReader as _,
+    },
+    people::access::Subject,
+    safekeeping::recovery::inventory::reconcile_inventory,
+    storage::{concatenation::node_choice, placement},
+    tests::support::*,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,

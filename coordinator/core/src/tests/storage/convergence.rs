@@ -1,7 +1,9 @@
 //! A simulated cluster converges after faults and loses no data.
 
-use super::{invariants, simulated_cluster::Simulation, support::histories, virtual_node::VirtualNode};
-use crate::command::Command;
+use crate::{
+    data::commands::command::Command,
+    tests::{invariants, simulated_cluster::Simulation, support::histories, virtual_node::VirtualNode},
+};
 use microtome_proto::{material::ReplicaState, node::Scheduling};
 use proptest::prelude::*;
 

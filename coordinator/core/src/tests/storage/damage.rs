@@ -1,7 +1,8 @@
 //! Damaged replicas do not count, are not deleted prematurely, and count again after repair.
 
-use super::support::*;
-use crate::{command::Command, replicas::inventory::reconcile_inventory};
+use crate::{
+    data::commands::command::Command, safekeeping::recovery::inventory::reconcile_inventory, tests::support::*,
+};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
     internal::{Inventory, Order},

@@ -1,12 +1,12 @@
 //! Draining and removing nodes.
 
-use super::support::*;
 use crate::{
-    command::Command,
-    nodes::{
-        operations::preview,
+    answers::node_operations::{
+        preview,
         removal_preview::{RemovalMode, preview_removal},
     },
+    data::commands::command::Command,
+    tests::support::*,
 };
 use microtome_proto::{
     Code, NodeId,

@@ -1,16 +1,16 @@
 //! What the leader concludes from calls that fail, and what it then does and says.
 
-use super::{alerts::check, support::*};
 use crate::{
-    alerts::delays::AlertDelays,
-    calls::{
-        CallReport,
-        verdicts::{CallFacts, Witness, judge},
+    answers::alerts::delays::AlertDelays,
+    data::{commands::command::Command, records::nodes::Nodes, state::reader::TableReader as _},
+    storage::{
+        calls::{
+            CallReport,
+            verdicts::{CallFacts, Witness, judge},
+        },
+        placement::upload_target::NoCandidate,
     },
-    command::Command,
-    nodes::records::Nodes,
-    placement::upload_target::NoCandidate,
-    state::reader::TableReader as _,
+    tests::{answers::alerts::check, support::*},
 };
 use microtome_proto::{
     MaterialId, NodeId,

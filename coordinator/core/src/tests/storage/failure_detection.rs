@@ -1,7 +1,6 @@
 //! Failure detection when nodes or the leader stall.
 
-use super::support::*;
-use crate::nodes::observations::Observations;
+use crate::{storage::nodes::observations::Observations, tests::support::*};
 use microtome_proto::node::Availability;
 
 #[test]

@@ -1,9 +1,13 @@
 //! What is known about a file before and after nodes of either version have read it.
 
-use super::support::*;
 use crate::{
-    cluster::records::Meta, command::Command, materials::records::PendingInspections, old_data::since,
-    shares::slide_detection::is_known_slide, state::reader::TableReader as _,
+    data::{
+        commands::command::Command,
+        records::{cluster::Meta, materials::PendingInspections},
+        state::{reader::TableReader as _, since},
+    },
+    storage::materials::slide_detection::is_known_slide,
+    tests::support::*,
 };
 use microtome_proto::{MaterialId, material::Content};
 

@@ -1,13 +1,11 @@
 //! Inventory reconciliation.
 
-use super::support::*;
 use crate::{
-    command::Command,
-    materials::records::Materials,
-    nodes::orders::lacks_assigned_upload,
-    placement::upload_target::NoCandidate,
-    replicas::inventory::{reconcile_inventory, split},
-    state::reader::TableReader as _,
+    answers::orders::lacks_assigned_upload,
+    data::{commands::command::Command, records::materials::Materials, state::reader::TableReader as _},
+    safekeeping::recovery::inventory::{reconcile_inventory, split},
+    storage::placement::upload_target::NoCandidate,
+    tests::support::*,
 };
 use microtome_proto::{
     Generation, MaterialId,

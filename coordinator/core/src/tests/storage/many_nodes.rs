@@ -1,12 +1,12 @@
 //! The shortcuts for large clusters give what the long ways give.
 
-use super::support::*;
 use crate::{
-    placement::{
+    data::state::reader::StateReader as _,
+    storage::placement::{
         node_preference::NodePreference,
         upload_target::{best_candidates, candidates},
     },
-    state::reader::StateReader as _,
+    tests::support::*,
 };
 use microtome_proto::{material::CreateMaterial, node::Scheduling};
 

@@ -1,9 +1,12 @@
 //! The life cycle of a material in the cluster state.
 
-use super::support::*;
 use crate::{
-    cluster::records::Meta, command::Command, materials::commands::NewUpload, nodes::records::Instances,
-    outcome::Outcome, state::reader::TableReader,
+    data::{
+        commands::{command::Command, materials::NewUpload, outcome::Outcome},
+        records::{cluster::Meta, nodes::Instances},
+        state::reader::TableReader,
+    },
+    tests::support::*,
 };
 use microtome_proto::{Code, Generation, MaterialId, NodeId, material::ReplicaState::*, node::Scheduling};
 

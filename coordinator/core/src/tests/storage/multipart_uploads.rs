@@ -1,14 +1,12 @@
 //! S3's uploads in parts: their node, and what an abort removes.
 
-use super::support::*;
 use crate::{
-    command::Command,
-    outcome::Outcome,
-    s3::{
-        commands::S3Command,
-        records::{MultipartRecord, MultipartUploads, part_key_prefix},
+    data::{
+        commands::{command::Command, outcome::Outcome, s3::S3Command},
+        records::s3::{MultipartRecord, MultipartUploads, part_key_prefix},
+        state::reader::TableReader as _,
     },
-    state::reader::TableReader as _,
+    tests::support::*,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,

@@ -1,7 +1,6 @@
 //! Which node gets an order from a planned command.
 
-use super::support::*;
-use crate::command::Command;
+use crate::{data::commands::command::Command, tests::support::*};
 use microtome_proto::{
     Generation, MaterialId, NodeId,
     internal::{Incoming, Order},

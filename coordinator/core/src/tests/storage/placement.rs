@@ -1,18 +1,19 @@
 //! The rule of placement, the account of room, and what the status says about them.
 
-use super::{
-    alerts,
-    support::{GIB, TestCluster, add, count_clones, register, register_labelled, report, schedule},
-};
 use crate::{
-    alerts::delays::AlertDelays,
-    command::Command,
-    nodes::removal_preview::{RemovalMode, preview_removal},
-    placement::{
-        population::next_page,
-        upload_target::{NoCandidate, candidates},
+    answers::{
+        alerts::delays::AlertDelays,
+        node_operations::removal_preview::{RemovalMode, preview_removal},
     },
-    replicas::classification::nodes_of,
+    data::commands::command::Command,
+    storage::{
+        placement::upload_target::{NoCandidate, candidates},
+        replicas::{classification::nodes_of, population::next_page},
+    },
+    tests::{
+        answers::alerts,
+        support::{GIB, TestCluster, add, count_clones, register, register_labelled, report, schedule},
+    },
 };
 use microtome_proto::{
     MaterialId, NodeId,

@@ -1,15 +1,14 @@
 //! The invariants of placement. They look at the virtual hardware, and share no code with the planner.
 
-use super::{simulated_cluster::Simulation, virtual_node::VirtualNode};
 use crate::{
-    access::Subject,
-    command::Command,
-    materials::{
-        records::{MaterialRecord, Materials},
-        state::FileState,
+    data::{
+        commands::command::Command,
+        encoding::key_encoding,
+        records::materials::{MaterialRecord, Materials, replicas::IncomingReplicas, state::FileState},
+        state::reader::TableReader as _,
     },
-    replicas::records::IncomingReplicas,
-    state::{key_encoding, reader::TableReader as _},
+    people::access::Subject,
+    tests::{simulated_cluster::Simulation, virtual_node::VirtualNode},
 };
 use microtome_proto::{
     NodeId,
@@ -72,7 +71,7 @@ impl Simulation {
 }
 
 /// No deletion makes a material survive less than another choice would have.
-pub(super) fn check_deletion(cluster: &Simulation, command: &Command) {
+pub(crate) fn check_deletion(cluster: &Simulation, command: &Command) {
     let Command::DropReplica { material, node, .. } = command else { return };
     let record = &cluster.world.material(material);
     let mut rest = cluster.holders_of(record);

@@ -1,12 +1,15 @@
 //! Random operators on random hardware, held to the invariants of [`placement_checker`].
 
-use super::{
-    invariants, placement_checker,
-    simulated_cluster::Simulation,
-    support::{histories, set_population},
-    virtual_node::Hardware,
+use super::placement_checker;
+use crate::{
+    data::commands::command::Command,
+    tests::{
+        invariants,
+        simulated_cluster::Simulation,
+        support::{histories, set_population},
+        virtual_node::Hardware,
+    },
 };
-use crate::command::Command;
 use microtome_proto::node::Scheduling;
 use proptest::{
     collection::vec,

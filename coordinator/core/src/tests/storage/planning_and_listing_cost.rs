@@ -1,22 +1,29 @@
 //! The cost of planning and listing depends on the pending work, not on the amount stored.
 
-use super::{
-    accounts::{case, team, user, with_terms},
-    support::*,
-};
 use crate::{
-    access::Subject,
-    cluster::statistics::{COUNT_MAX, PendingWork, pending_work},
-    command::Command,
-    materials::records::PendingInspections,
-    nodes::{directory::NodeDirectory, orders::orders},
-    outcome::Outcome,
-    replicas::{planner_cache::PlannerCache, survey::ChangedMaterials},
-    retention::commands::RetentionCommand,
-    runs::records::WaitingRuns,
-    spaces::commands::SpaceCommand,
-    state::reader::{MemoryState, ScanEntry, StateError, StateReader, Table as _},
-    view_context::ClusterSnapshot,
+    answers::{
+        alerts::check::COUNT_MAX,
+        orders::orders,
+        statistics::{PendingWork, pending_work},
+    },
+    data::{
+        commands::{command::Command, outcome::Outcome, retention::RetentionCommand, spaces::SpaceCommand},
+        encoding::stored_records::{StateError, Table as _},
+        records::{materials::PendingInspections, runs::WaitingRuns},
+        state::{
+            node_directory::NodeDirectory,
+            reader::{MemoryState, ScanEntry, StateReader},
+        },
+    },
+    people::access::Subject,
+    storage::{
+        nodes::snapshot::ClusterSnapshot,
+        replicas::{planner_cache::PlannerCache, survey::ChangedMaterials},
+    },
+    tests::{
+        people::accounts::{case, team, user, with_terms},
+        support::*,
+    },
 };
 use microtome_proto::{
     material::{Owner, StorageOptions},

@@ -1,9 +1,13 @@
 //! Rebalancing.
 
-use super::{simulated_cluster::Simulation, support::*, virtual_node::DISK};
 use crate::{
-    cluster::records::Meta, command::Command, nodes::records::NodeTotals, rebalancing::TOLERANCE,
-    state::reader::TableReader,
+    data::{
+        commands::command::Command,
+        records::{cluster::Meta, materials::replicas::NodeTotals},
+        state::reader::TableReader,
+    },
+    storage::rebalancing::TOLERANCE,
+    tests::{simulated_cluster::Simulation, support::*, virtual_node::DISK},
 };
 use microtome_proto::{NodeId, material::ReplicaState::*, node::Scheduling};
 

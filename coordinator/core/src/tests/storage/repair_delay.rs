@@ -1,7 +1,9 @@
 //! Temporarily absent nodes: the repair delay, maintenance, and which replicas are kept afterwards.
 
-use super::support::*;
-use crate::{command::Command, nodes::records::Nodes, state::reader::TableReader as _};
+use crate::{
+    data::{commands::command::Command, records::nodes::Nodes, state::reader::TableReader as _},
+    tests::support::*,
+};
 use microtome_proto::{NodeId, node::Scheduling};
 
 /// Returns the nodes with a verified replica.

@@ -1,7 +1,6 @@
 //! Creation of missing replicas.
 
-use super::support::*;
-use crate::{command::Command, placement::upload_target::NoCandidate};
+use crate::{data::commands::command::Command, storage::placement::upload_target::NoCandidate, tests::support::*};
 use microtome_proto::{
     NodeId,
     internal::{Incoming, Order},

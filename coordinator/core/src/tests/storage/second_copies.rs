@@ -1,18 +1,16 @@
 //! An upload is acknowledged when two nodes have it.
 
-use super::{alerts, invariants, support::*};
 use crate::{
-    alerts::delays::AlertDelays,
-    command::Command,
-    deletions::commands::DeletionCommand,
-    materials::{commands::NewUpload, state::FileState},
-    outcome::Outcome,
-    second_copies::{
-        choice::{SecondNode, Wanted},
-        standing::Standing,
+    answers::{alerts::delays::AlertDelays, standing::Standing},
+    data::{
+        commands::{
+            command::Command, deletions::DeletionCommand, materials::NewUpload, outcome::Outcome, spaces::SpaceCommand,
+        },
+        records::{materials::state::FileState, space_files::FilesByKey},
+        state::reader::TableReader as _,
     },
-    spaces::{commands::SpaceCommand, records::FilesByKey},
-    state::reader::TableReader as _,
+    storage::second_copies::choice::{SecondNode, Wanted},
+    tests::{answers::alerts, invariants, support::*},
 };
 use microtome_proto::{
     Code, MaterialId, NodeId,

@@ -1,20 +1,14 @@
 //! Spaces: keys, overwriting, preconditions, quotas and listing.
 
-use super::support::*;
 use crate::{
-    access::{Scope, Subject},
-    command::Command,
-    listing::pagination::PresentError,
-    materials::{
-        commands::NewUpload,
-        dedup::{DedupQuery, find_duplicate},
+    answers::duplicates::{DedupQuery, find_duplicate},
+    data::{
+        commands::{command::Command, materials::NewUpload, outcome::Outcome, spaces::SpaceCommand},
+        records::{space_files::SpaceTotals, spaces::Spaces},
+        state::{pagination::PresentError, reader::TableReader as _},
     },
-    outcome::Outcome,
-    spaces::{
-        commands::SpaceCommand,
-        records::{SpaceTotals, Spaces},
-    },
-    state::reader::TableReader as _,
+    people::access::{Scope, Subject},
+    tests::support::*,
 };
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
@@ -25,7 +19,7 @@ use microtome_proto::{
 
 const SPACE: &str = "lab";
 
-pub(super) fn configure(patch: PatchSpace) -> Command {
+pub(crate) fn configure(patch: PatchSpace) -> Command {
     Command::Space(SpaceCommand::Configure { space: SPACE.to_owned(), patch, replace: true })
 }
 

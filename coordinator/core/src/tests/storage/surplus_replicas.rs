@@ -1,7 +1,6 @@
 //! Deletion of surplus replicas.
 
-use super::support::*;
-use crate::{command::Command, nodes::observations::Observations};
+use crate::{data::commands::command::Command, storage::nodes::observations::Observations, tests::support::*};
 use microtome_proto::{
     Code, Generation, MaterialId, NodeId,
     internal::{InventoryEntry, Order},

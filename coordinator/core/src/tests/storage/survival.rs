@@ -1,13 +1,13 @@
 //! What may fail now, and when a machine may stop.
 
-use super::{alerts, support::*};
 use crate::{
-    alerts::delays::AlertDelays,
-    command::Command,
-    survival::{
+    answers::alerts::delays::AlertDelays,
+    data::commands::command::Command,
+    storage::survival::{
         stopping::{Danger, DangerKind},
         votes::{Attendance, Attendee},
     },
+    tests::{answers::alerts, support::*},
 };
 use microtome_proto::{
     NodeId,

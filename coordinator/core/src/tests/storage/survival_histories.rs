@@ -1,10 +1,11 @@
-//! Really stops what [`crate::survival`] calls safe, in random histories on random hardware. The checks look at the
+//! Really stops what [`crate::storage::survival`] calls safe, in random histories on random hardware. The checks look at the
 //! virtual disks and machines, and share no code with the answer.
 
-use super::{simulated_cluster::Simulation, support::histories, survival::danger_of, virtual_node::Hardware};
+use super::survival::danger_of;
 use crate::{
-    command::Command,
-    survival::votes::{Attendance, Attendee},
+    data::commands::command::Command,
+    storage::survival::votes::{Attendance, Attendee},
+    tests::{simulated_cluster::Simulation, support::histories, virtual_node::Hardware},
 };
 use microtome_proto::{
     MaterialId,

@@ -1,15 +1,18 @@
 //! The trash is free room, but is not given up lightly.
 
-use super::{alerts, support::*};
 use crate::{
-    alerts::delays::AlertDelays,
-    command::Command,
-    deletions::room::{Demand, for_upload},
-    materials::records::Materials,
-    nodes::observations::Observations,
-    outcome::Outcome,
-    placement::{node_preference::NodePreference, upload_target::best_candidates},
-    state::reader::TableReader as _,
+    answers::alerts::delays::AlertDelays,
+    data::{
+        commands::{command::Command, outcome::Outcome},
+        records::materials::Materials,
+        state::reader::TableReader as _,
+    },
+    storage::{
+        nodes::observations::Observations,
+        placement::{node_preference::NodePreference, upload_target::best_candidates},
+        trash::room::{Demand, for_upload},
+    },
+    tests::{answers::alerts, support::*},
 };
 use microtome_proto::{
     MaterialId, NodeId,

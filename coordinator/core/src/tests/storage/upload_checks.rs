@@ -1,7 +1,10 @@
 //! Which nodes take uploads when only some have the cluster's upload check.
 
-use super::{alerts::check, support::*};
-use crate::{alerts::delays::AlertDelays, concatenation::node_choice, placement::upload_target::NoCandidate};
+use crate::{
+    answers::alerts::delays::AlertDelays,
+    storage::{concatenation::node_choice, placement::upload_target::NoCandidate},
+    tests::{answers::alerts::check, support::*},
+};
 use microtome_proto::{
     NodeId,
     node::{NodeReport, UPLOAD_CHECK_LABEL},

@@ -3,16 +3,17 @@
 use crate::{
     control::{leader_timer::LeaderTimer, upload_inspections::inspect_now},
     core::{
-        background::records::Job,
-        batches::{
-            backlog::BatchesWithBacklog,
-            steps::{self, Fate, NO_REGION, PlannedStep},
+        compute::batches::steps::{self, NO_REGION, PlannedStep},
+        data::{
+            commands::{
+                command::Command,
+                pipelines::{Fate, PipelineCommand},
+            },
+            records::{background::Job, batches::BatchesWithBacklog},
+            state::reader::TableReader as _,
         },
-        command::Command,
-        pipelines::commands::PipelineCommand,
-        state::reader::TableReader as _,
     },
-    http::{App, annotations::run_regions::ClassRegion},
+    http::{App, laboratory::annotations::run_regions::ClassRegion},
 };
 use microtome_proto::{
     BatchId, Code, Problem, Timestamp,

@@ -3,23 +3,24 @@
 use super::submission::{Attempt, submit};
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        batches::{records::Batches, retry::same_request},
-        command::Command,
-        pipelines::{commands::PipelineCommand, resolve::ResolvedPipeline},
-        runs::records::RunOptions,
-        state::reader::TableReader as _,
+        compute::{batches::retry::same_request, pipelines::resolve::ResolvedPipeline},
+        data::{
+            commands::{command::Command, pipelines::PipelineCommand},
+            records::{batches::Batches, runs::RunOptions},
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,
         access::RequestActor,
-        annotations::run_regions::ClassRegion,
-        audit::clinical_data::Reader,
-        openapi::handler_types::Created,
-        runs::{
+        compute::runs::{
             destination::varies_per_run,
             handlers::{check_inputs, check_object, check_priority},
         },
+        laboratory::annotations::run_regions::ClassRegion,
+        openapi::handler_types::Created,
+        safekeeping::audit::clinical_data::Reader,
         validate,
     },
 };

@@ -1,7 +1,7 @@
 //! The API for batches and schedules.
 
 mod backlogs;
-pub(super) mod handlers;
-pub(super) mod routes;
-pub(super) mod schedules;
+pub(in crate::http) mod handlers;
+pub(crate) mod routes;
+pub(in crate::http) mod schedules;
 mod submission;

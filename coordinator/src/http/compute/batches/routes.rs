@@ -1,16 +1,16 @@
 //! `/v1/batches` and `/v1/schedules`.
 
-use super::{handlers, schedules};
+use super::handlers;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::{count, idempotency_key, link, location, next, page},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{BatchId, Code, ScheduleId};

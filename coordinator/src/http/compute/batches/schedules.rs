@@ -3,18 +3,22 @@
 use crate::{
     control::{schedules::select_action, unreadable},
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        materials::records::Materials,
-        outcome::Outcome,
-        pipelines::commands::PipelineCommand,
-        schedules::{
-            cron,
-            due::{find_cycle, next},
-            records::{ScheduleRecord, Schedules},
+        compute::{
+            schedules::{
+                cron,
+                due::{find_cycle, next},
+            },
+            selection::Selector,
         },
-        selection::Selector,
-        state::reader::TableReader as _,
+        data::{
+            commands::{command::Command, outcome::Outcome, pipelines::PipelineCommand},
+            records::{
+                materials::Materials,
+                schedules::{ScheduleRecord, Schedules},
+            },
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared, access::RequestActor, list_problem, openapi::handler_types::Created,

@@ -3,15 +3,22 @@
 use crate::{
     control::unreadable,
     core::{
-        batches::{backlog::NewBacklog, selection::BatchSelection},
-        command::{Actor, Command},
-        outcome::Outcome,
-        pipelines::commands::{NewBatch, PipelineCommand},
-        selection::{Among, Selected},
+        compute::{
+            batches::selection::BatchSelection,
+            selection::{Among, Selected},
+        },
+        data::{
+            commands::{
+                command::Command,
+                outcome::Outcome,
+                pipelines::{NewBatch, PipelineCommand},
+            },
+            records::{actor::Actor, batches::NewBacklog},
+        },
     },
     http::{
-        App, annotations::run_regions::ClassRegion, openapi::handler_types::Created,
-        runs::destination::check_names_differ, validate,
+        App, compute::runs::destination::check_names_differ, laboratory::annotations::run_regions::ClassRegion,
+        openapi::handler_types::Created, validate,
     },
 };
 use axum::http::{HeaderMap, StatusCode, header};

@@ -3,21 +3,23 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        idempotency::{RequestRecord, Requests},
-        pipelines::{
-            commands::PipelineCommand,
-            records::Pipelines,
-            resolve::{ResolvedPipeline, resolve_pipeline},
+        compute::pipelines::resolve::{ResolvedPipeline, resolve_pipeline},
+        data::{
+            commands::{command::Command, pipelines::PipelineCommand},
+            encoding::stored_records::StateError,
+            records::{
+                pipelines::Pipelines,
+                requests::{RequestRecord, Requests},
+            },
+            state::reader::{StateReader, TableReader as _},
         },
-        state::reader::{StateError, StateReader, TableReader as _},
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
         leader_forwarding::was_forwarded,
-        uploads::proxy::ProxiedUpload,
+        storage::uploads::proxy::ProxiedUpload,
         validate,
     },
 };

@@ -2,16 +2,13 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        materials::records::Materials,
-        outcome::Outcome,
-        pipelines::{
-            admission::{check_count, check_space_limits, check_version, shared_layers},
-            commands::PipelineCommand,
-            records::InstallOptions,
+        compute::pipelines::admission::{check_count, check_space_limits, check_version, shared_layers},
+        data::{
+            commands::{command::Command, outcome::Outcome, pipelines::PipelineCommand},
+            records::{materials::Materials, pipelines::InstallOptions},
+            state::reader::TableReader as _,
         },
-        state::reader::TableReader as _,
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,

@@ -1,5 +1,5 @@
 //! The API for pipelines.
 
-pub(super) mod handlers;
+pub(crate) mod handlers;
 mod installation;
-pub(super) mod routes;
+pub(crate) mod routes;

@@ -2,16 +2,16 @@
 
 use super::{handlers, installation};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         leader_forwarding::Forwarding,
         openapi::{
             common::{idempotency_key, link, location},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::Code;

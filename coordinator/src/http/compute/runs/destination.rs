@@ -2,14 +2,18 @@
 
 use crate::{
     core::{
-        materials::records::{MaterialRecord, Materials},
-        runs::records::RunRecord,
-        selection::rows::SelectedFile,
-        state::reader::TableReader as _,
+        data::{
+            records::{
+                materials::{MaterialRecord, Materials},
+                runs::RunRecord,
+            },
+            state::reader::TableReader as _,
+        },
+        laboratory::search::rows::SelectedFile,
     },
     http::{
         App,
-        spaces::unicode::nfc,
+        storage::spaces::unicode::nfc,
         validate::{bad_request, file_key, space_name},
     },
 };

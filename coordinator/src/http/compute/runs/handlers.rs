@@ -1,28 +1,27 @@
 //! `/v1/runs`.
 
 use crate::{
-    control::notifications,
+    control::notifications::{self, recipient_validation},
     core::{
-        access::{Action, Resource, Subject},
-        batches::input_folder_summary::folder_required,
-        command::{Actor, Command},
-        idempotency::Requests,
-        outcome::Outcome,
-        pipelines::{
-            commands::PipelineCommand,
-            resolve::{ResolvedPipeline, name_with_space, resolve_pipeline},
+        compute::{
+            batches::input_folder_summary::folder_required,
+            pipelines::resolve::{ResolvedPipeline, name_with_space, resolve_pipeline},
+            runs::{large_regions::without_large_regions, provenance::provenance_of},
         },
-        runs::{
-            commands::NewRun,
-            large_regions::without_large_regions,
-            provenance::provenance_of,
-            records::{RunOptions, Runs, WaitingRuns},
+        data::{
+            commands::{command::Command, outcome::Outcome, pipelines::PipelineCommand, runs::NewRun},
+            records::{
+                actor::Actor,
+                requests::Requests,
+                runs::{RunOptions, Runs, WaitingRuns},
+            },
+            state::reader::TableReader as _,
         },
-        state::reader::TableReader as _,
+        people::access::{Action, Resource, Subject},
     },
     http::{
-        App, Shared, access::RequestActor, annotations::handlers::annotated_material, audit::clinical_data::Reader,
-        openapi::handler_types::Created, validate,
+        App, Shared, access::RequestActor, laboratory::annotations::handlers::annotated_material,
+        openapi::handler_types::Created, safekeeping::audit::clinical_data::Reader, validate,
     },
 };
 use axum::{
@@ -239,7 +238,7 @@ impl App {
 
     /// Checks that all notification recipients are allowed.
     pub(crate) fn check_notify(&self, notify: &[String]) -> Result<(), Problem> {
-        notifications::check(notify, &self.config.messages).map_err(validate::bad_request)
+        recipient_validation::check(notify, &self.config.messages).map_err(validate::bad_request)
     }
 
     /// Notifies the nodes of a run and of its shards.

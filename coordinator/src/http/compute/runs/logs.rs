@@ -4,11 +4,15 @@
 use super::handlers::no_run;
 use crate::{
     core::{
-        access::{Action, Resource},
-        nodes::records::Nodes,
-        results::apply::RESULTS_DELETED,
-        runs::records::{RunRecord, Runs},
-        state::reader::TableReader as _,
+        changes::writing::results::RESULTS_DELETED,
+        data::{
+            records::{
+                nodes::Nodes,
+                runs::{RunRecord, Runs},
+            },
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource},
     },
     http::{App, Shared, events::UNBUFFERED},
 };

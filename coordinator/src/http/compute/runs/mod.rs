@@ -1,6 +1,6 @@
 //! The API for runs.
 
-pub(super) mod destination;
-pub(super) mod handlers;
-pub(super) mod logs;
-pub(super) mod routes;
+pub(crate) mod destination;
+pub(crate) mod handlers;
+pub(in crate::http) mod logs;
+pub(crate) mod routes;

@@ -1,11 +1,10 @@
 //! `/v1/runs` and `/v1/events`.
 
-use super::{handlers, logs};
+use super::handlers;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::{Gives, READ_RESULTS},
         events,
         leader_forwarding::Forwarding,
         openapi::{
@@ -13,6 +12,7 @@ use crate::{
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::{Gives, READ_RESULTS},
     },
 };
 use microtome_proto::{Code, run::LogStream};

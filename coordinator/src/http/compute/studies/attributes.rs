@@ -2,15 +2,16 @@
 
 use crate::{
     core::{
-        access::{Action, Subject},
-        attributes::{
-            apply::{AttributeRows, preview},
-            entries::{check_names, check_values},
+        changes::attributes::apply::preview,
+        data::{
+            commands::{attributes::AttributeRows, command::Command},
+            records::actor::Actor,
         },
-        command::{Actor, Command},
-        recovery::descriptions::have_arrived,
+        laboratory::attributes::entries::{check_names, check_values},
+        people::access::{Action, Subject},
+        safekeeping::recovery::descriptions::have_arrived,
     },
-    http::{App, Shared, access::RequestActor, spaces::unicode::nfc, validate::bad_request},
+    http::{App, Shared, access::RequestActor, storage::spaces::unicode::nfc, validate::bad_request},
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::{auth::Caller, extract::Json};

@@ -2,11 +2,15 @@
 
 use crate::{
     core::{
-        attributes::describing::{DescribeColumns, Describing},
-        command::{Actor, Command},
-        selection::{Among, Selected},
+        compute::selection::{Among, Selected, describing::Describing},
+        data::{
+            commands::{attributes::DescribeColumns, command::Command},
+            records::actor::Actor,
+        },
     },
-    http::{App, Shared, access::RequestActor, audit::clinical_data::Reader, compute, validate::bad_request},
+    http::{
+        App, Shared, access::RequestActor, compute, safekeeping::audit::clinical_data::Reader, validate::bad_request,
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::{

@@ -2,7 +2,7 @@
 
 mod attributes;
 mod columns;
-pub(super) mod routes;
+pub(crate) mod routes;
 mod selections;
 mod sheets;
 mod tables;

@@ -2,16 +2,16 @@
 
 use super::{attributes, columns, selections, sheets, tables, undo};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         json_lines::{JSON_LINES, ProgressQuery},
         leader_forwarding::Forwarding,
         openapi::{
             common::page,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{

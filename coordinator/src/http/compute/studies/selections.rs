@@ -2,17 +2,19 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        batches::{inputs_of_runs::inputs_of_runs, records::Batches},
-        cluster::records::awaits_review,
-        selection::{Among, Selected, Selector, page_cells::PageCells},
+        compute::{
+            batches::inputs_of_runs::inputs_of_runs,
+            selection::{Among, Selected, Selector, page_cells::PageCells},
+        },
+        data::records::batches::Batches,
+        people::access::{Action, Resource, Subject},
+        storage::cluster::lookup::awaits_review,
     },
     http::{
-        App, Shared,
-        audit::clinical_data::{Reader, places_of_rows},
-        compute, list_problem,
+        App, Shared, compute, list_problem,
         response_url_rewriting::json_for,
-        spaces::unicode::has_space,
+        safekeeping::audit::clinical_data::{Reader, places_of_rows},
+        storage::spaces::unicode::has_space,
     },
 };
 use axum::{Extension, extract::State};

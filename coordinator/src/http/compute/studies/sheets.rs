@@ -3,23 +3,23 @@
 use super::attributes::AttributeWriter;
 use crate::{
     core::{
-        attributes::{
-            apply::preview,
-            describing::{DescribeColumns, Describing, NewValues},
-            entries::check_names,
+        changes::attributes::apply::preview,
+        compute::selection::{
+            Selected,
+            describing::{Describing, NewValues},
         },
-        command::Actor,
-        selection::{Selected, rows::SelectedFile},
+        data::{commands::attributes::DescribeColumns, records::actor::Actor},
+        laboratory::{attributes::entries::check_names, search::rows::SelectedFile},
     },
     http::{
         App, Shared,
         access::RequestActor,
-        audit::clinical_data::Reader,
         compute,
         json_lines::{self, ProgressQuery},
         list_problem,
-        spaces::unicode::nfc,
+        safekeeping::audit::clinical_data::Reader,
         spool::SpooledFile,
+        storage::spaces::unicode::nfc,
         validate::bad_request,
     },
 };

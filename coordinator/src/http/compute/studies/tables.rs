@@ -2,17 +2,16 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        audit::reads::places_of_batch,
-        batches::records::{BatchRecord, Batches},
-        selection::Among,
-        tables::ResultTable,
+        compute::{selection::Among, tables::ResultTable},
+        data::records::batches::{BatchRecord, Batches},
+        people::access::{Action, Resource, Subject},
+        safekeeping::audit::reads::places_of_batch,
     },
     http::{
-        App, Shared,
-        annotations::slide_lookup,
-        audit::clinical_data::{Reader, places_of_rows},
-        compute, json_lines, list_problem,
+        App, Shared, compute, json_lines,
+        laboratory::annotations::slide_lookup,
+        list_problem,
+        safekeeping::audit::clinical_data::{Reader, places_of_rows},
         validate::bad_request,
     },
 };

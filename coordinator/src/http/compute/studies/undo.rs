@@ -3,15 +3,15 @@
 use super::attributes::ENTRY_FILES_MAX;
 use crate::{
     core::{
-        access::Action,
-        attributes::{
+        compute::selection::{
+            Among,
             describing::{Describing, NewValues},
-            undo::UndoPlan,
+            undo_plan::UndoPlan,
         },
-        command::Command,
-        selection::Among,
+        data::commands::command::Command,
+        people::access::Action,
     },
-    http::{App, Shared, access::RequestActor, audit::clinical_data::Reader, compute, list_problem},
+    http::{App, Shared, access::RequestActor, compute, list_problem, safekeeping::audit::clinical_data::Reader},
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::{

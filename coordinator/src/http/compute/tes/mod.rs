@@ -5,16 +5,17 @@ mod views;
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        listing::pagination::filtered_page,
-        runs::records::{RunRecord, Runs},
-        state::reader::TableReader as _,
+        data::{
+            commands::command::Command,
+            records::runs::{RunRecord, Runs},
+            state::{pagination::filtered_page, reader::TableReader as _},
+        },
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,
         access::{RequestActor, Requires},
-        audit::clinical_data::{READ_RESULTS, Reader},
+        safekeeping::audit::clinical_data::{READ_RESULTS, Reader},
     },
 };
 use axum::{
@@ -35,7 +36,7 @@ const PAGE_SIZE_DEFAULT: u32 = 256;
 
 type JsonResult = Result<axum::Json<Value>, Problem>;
 
-pub(super) fn routes() -> [(&'static str, Requires, MethodRouter<Arc<App>>); 3] {
+pub(crate) fn routes() -> [(&'static str, Requires, MethodRouter<Arc<App>>); 3] {
     [
         ("/ga4gh/tes/v1/service-info", Requires::Cluster(Action::See), get(service_info)),
         ("/ga4gh/tes/v1/tasks", Requires::Cluster(Action::See), get(list).post(submission::create)),

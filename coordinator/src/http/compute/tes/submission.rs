@@ -1,18 +1,19 @@
 //! Turns a task into a run: finds its pipeline and its input files, and checks the submitter's rights.
 
-use super::JsonResult;
+use super::{JsonResult, views};
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        outcome::Outcome,
-        pipelines::{
+        compute::pipelines::{
             admission::check_space_limits,
             resolve::{ResolvedPipeline, resolve_image},
         },
-        runs::{commands::NewRun, records::RunOptions},
-        spaces::records::FilesByKey,
-        state::{key_encoding, reader::TableReader as _},
+        data::{
+            commands::{command::Command, outcome::Outcome, runs::NewRun},
+            encoding::key_encoding,
+            records::{runs::RunOptions, space_files::FilesByKey},
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,
@@ -39,7 +40,7 @@ pub(super) async fn create(
     Json(body): Json<Value>,
 ) -> JsonResult {
     // Generated clients send null for fields that are not set.
-    let body = super::views::without_nulls(body);
+    let body = views::without_nulls(body);
     let unused_task_fields = unused_fields(&body);
     let task = serde_json::from_value::<Task>(body);
     let task = task.map_err(|error| bad_request(format!("this is not a task: {error}")))?;

@@ -1,10 +1,13 @@
 //! Presents a run as a task.
 
 use crate::core::{
-    access::{Action, Resource, Subject},
-    materials::records::Materials,
-    runs::{records::RunRecord, views::state_only},
-    state::reader::{StateError, StateReader, TableReader as _},
+    compute::runs::lookup::state_only,
+    data::{
+        encoding::stored_records::StateError,
+        records::{materials::Materials, runs::RunRecord},
+        state::reader::{StateReader, TableReader as _},
+    },
+    people::access::{Action, Resource, Subject},
 };
 use microtome_proto::{
     RunId,

@@ -2,7 +2,7 @@
 
 use super::{handlers::annotated_material, slide_lookup::frame_for};
 use crate::{
-    core::annotations::{records::AnnotationRecord, views},
+    core::{data::records::annotations::AnnotationRecord, laboratory::annotations::pages},
     http::{App, Shared, compute},
 };
 use axum::{
@@ -62,7 +62,7 @@ impl Export {
         }
         let mut piece =
             String::from(if self.last_id.is_none() { r#"{"type":"FeatureCollection","features":["# } else { "" });
-        let page = self.app.read_state(|view| views::page_by_id(view, &self.material, self.last_id.take()))?;
+        let page = self.app.read_state(|view| pages::page_by_id(view, &self.material, self.last_id.take()))?;
         // The annotations of a deleted slide vanish, which must not look like the end.
         annotated_material(&self.app, &self.material)?;
         (self.last_id, self.has_ended) = (page.last().map(|record| record.id.clone()), page.is_empty());

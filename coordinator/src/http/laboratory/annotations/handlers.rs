@@ -2,24 +2,31 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::owners::subject_name,
-        annotations::{
-            commands::{AnnotationEdit, AnnotationEdits},
-            records::{AnnotationHistory, Annotations},
-            views,
+        data::{
+            commands::{
+                annotations::{AnnotationEdit, AnnotationEdits},
+                command::Command,
+                outcome::Outcome,
+            },
+            records::{
+                actor::Actor,
+                annotations::{AnnotationHistory, Annotations},
+                materials::{MaterialRecord, Materials},
+            },
+            state::reader::TableReader as _,
         },
-        command::{Actor, Command},
-        materials::records::{MaterialRecord, Materials},
-        outcome::Outcome,
-        state::reader::TableReader as _,
+        laboratory::annotations::pages,
+        people::{
+            access::{Action, Resource, Subject},
+            owners::subject_name,
+        },
     },
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        audit::clinical_data::{READ_ANNOTATIONS, Reader},
         compute,
-        users::handlers::unexpected,
+        people::users::handlers::unexpected,
+        safekeeping::audit::clinical_data::{READ_ANNOTATIONS, Reader},
         validate,
     },
 };
@@ -61,7 +68,7 @@ pub(super) async fn list(
     if wants_history && !may_change {
         return Err(forbidden("only those who may change annotations see their earlier versions"));
     }
-    let page = if wants_history { views::page::<AnnotationHistory> } else { views::page::<Annotations> };
+    let page = if wants_history { pages::page::<AnnotationHistory> } else { pages::page::<Annotations> };
     let page = app.read_state(|view| page(view, &id, since, may_change))?;
     if !page.items.is_empty() {
         reader.got_all(READ_ANNOTATIONS, [id.as_str()]);

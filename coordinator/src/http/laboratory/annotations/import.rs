@@ -6,12 +6,12 @@ use super::{
 };
 use crate::{
     core::{
-        access::Action,
-        annotations::{
-            commands::{AnnotationEdit, AnnotationEdits},
-            views,
+        data::{
+            commands::annotations::{AnnotationEdit, AnnotationEdits},
+            records::actor::Actor,
         },
-        command::Actor,
+        laboratory::annotations::pages,
+        people::access::Action,
     },
     http::{
         App, Shared,
@@ -95,7 +95,7 @@ impl Import {
 fn stored(app: &App, id: &MaterialId) -> Result<Vec<StoredAnnotation>, Problem> {
     let mut all = Vec::<StoredAnnotation>::new();
     loop {
-        let page = app.read_state(|view| views::page_by_id(view, id, all.last().map(|last| last.id.clone())))?;
+        let page = app.read_state(|view| pages::page_by_id(view, id, all.last().map(|last| last.id.clone())))?;
         if page.is_empty() {
             return Ok(all);
         }

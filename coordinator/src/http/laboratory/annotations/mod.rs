@@ -1,8 +1,8 @@
 //! `/v1/materials/{id}/annotations`.
 
 mod export;
-pub(super) mod handlers;
+pub(crate) mod handlers;
 mod import;
-pub(super) mod routes;
+pub(crate) mod routes;
 pub(crate) mod run_regions;
-pub(super) mod slide_lookup;
+pub(crate) mod slide_lookup;

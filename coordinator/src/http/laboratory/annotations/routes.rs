@@ -2,16 +2,16 @@
 
 use super::{export, handlers, import};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::{Gives, READ_ANNOTATIONS},
         json_lines::{JSON_LINES, ProgressQuery},
         leader_forwarding::Forwarding,
         openapi::{
             common::material,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::{Gives, READ_ANNOTATIONS},
     },
 };
 use microtome_proto::{

@@ -4,17 +4,22 @@
 
 use crate::{
     core::{
-        access::{Action, Subject},
-        annotations::{
-            records::{AnnotationRecord, AnnotationTotals},
-            views,
+        compute::results::regions::{NAME_LEN_MAX, OUTLINES, Outlines},
+        data::{
+            commands::pipelines::NewBatch,
+            records::{
+                annotations::{AnnotationRecord, AnnotationTotals},
+                materials::MaterialsByAge,
+            },
+            state::reader::TableReader as _,
         },
-        materials::records::MaterialsByAge,
-        pipelines::commands::NewBatch,
-        results::regions::{NAME_LEN_MAX, OUTLINES, Outlines},
-        state::reader::TableReader as _,
+        laboratory::annotations::pages,
+        people::access::{Action, Subject},
     },
-    http::{App, compute, runs::handlers::check_object},
+    http::{
+        App,
+        compute::{self, runs::handlers::check_object},
+    },
 };
 use microtome_annotation::{ClassMember, member_of_class, region_of};
 use microtome_proto::{
@@ -97,7 +102,7 @@ impl App {
         for (name, value) in run.parameters.as_object_mut().into_iter().flatten() {
             let Some(id) = value.as_str().filter(|_| takes_region(&form, name)) else { continue };
             self.require_on(subject, Action::ReadAnnotations, slide)?;
-            let record = self.read_state(|view| views::current(view, slide, id))?;
+            let record = self.read_state(|view| pages::current(view, slide, id))?;
             let missing = bad_run(format!("{name}: {slide} has no annotation '{id:.60}' with an area"));
             *value = compute(move || {
                 record.and_then(|record| named_region(&record.id, &feature_of(&record)?, None)).ok_or(missing)
@@ -164,7 +169,7 @@ impl App {
         let mut found = ClassMembers::default();
         let mut after = None;
         loop {
-            let page = self.read_state(|view| views::page_by_id(view, slide, after.take()))?;
+            let page = self.read_state(|view| pages::page_by_id(view, slide, after.take()))?;
             let Some(last) = page.last() else { break };
             after = Some(last.id.clone());
             let class = wanted.class.clone();

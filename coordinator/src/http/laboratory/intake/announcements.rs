@@ -2,17 +2,13 @@
 
 use crate::{
     core::{
-        command::Command,
-        intake::{
-            announcements::{progress, slide_key},
-            commands::IntakeCommand,
-        },
-        outcome::Outcome,
+        data::commands::{command::Command, intake::IntakeCommand, outcome::Outcome},
+        laboratory::intake::announcements::{progress, slide_key},
     },
     http::{
         Shared,
         access::RequestActor,
-        audit::clinical_data::{READ_CASE, Reader},
+        safekeeping::audit::clinical_data::{READ_CASE, Reader},
         validate,
     },
 };

@@ -2,24 +2,33 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::records::Cases,
-        arrivals::views::original_id,
-        command::Command,
-        intake::{
-            case_check::CaseCheck,
-            commands::{Filing, IntakeCommand},
-            lookup,
-            sources::SlideReader,
-            views::{case_of, slide_intakes},
+        answers::search::materials,
+        data::{
+            commands::{
+                command::Command,
+                edited::Edited,
+                intake::{Filing, IntakeCommand},
+            },
+            records::{
+                cases::Cases,
+                materials::{MaterialRecord, Materials, MaterialsByAge},
+            },
+            state::reader::TableReader as _,
         },
-        materials::records::{MaterialRecord, Materials, MaterialsByAge},
-        search::materials,
-        state::reader::TableReader as _,
-        versions::Edited,
+        laboratory::{
+            arrivals::lookup::original_id,
+            intake::{
+                self,
+                case_check::CaseCheck,
+                case_files::{case_of, slide_intakes},
+                sources::SlideReader,
+            },
+        },
+        people::access::{Action, Resource, Subject},
     },
-    http::joint_changes::Seen,
-    http::{App, Shared, access::RequestActor, search::handlers::with_index, validate},
+    http::{
+        App, Shared, access::RequestActor, joint_changes::Seen, laboratory::search::handlers::with_index, validate,
+    },
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_incoming_http::{
@@ -136,7 +145,7 @@ pub(super) async fn look_up(
     // Without a number, a piece of a name such as A1 would match some other patient's slide.
     let query = LookupQuery { barcode: barcode.or(slide.clone().filter(|_| accession.is_none())), accession, slide };
 
-    app.scan(move |snapshot| lookup::find(snapshot.view, &subject, &query, cases)).await.map(axum::Json)
+    app.scan(move |snapshot| intake::lookup::find(snapshot.view, &subject, &query, cases)).await.map(axum::Json)
 }
 
 /// Returns the cases of the slides that a search for a barcode finds.

@@ -2,6 +2,6 @@
 
 mod announcements;
 mod handlers;
-pub(super) mod routes;
+pub(crate) mod routes;
 mod rules;
 mod webhook_secrets;

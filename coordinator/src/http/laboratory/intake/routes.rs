@@ -1,16 +1,16 @@
 //! The routes of intake.
 
-use super::{announcements, handlers, rules};
+use super::{announcements, handlers, rules, webhook_secrets};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::material,
             route_declaration::{ApiTag, Operation, Parameter},
         },
-        teams::routes::{case, team},
+        people::teams::routes::{case, team},
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{Code, intake::LookupQuery};
@@ -91,7 +91,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([material()])
                 .returns(200, "What is known so far.")
                 .errors(&[Code::NotFound]),
-            super::webhook_secrets::route(),
+            webhook_secrets::route(),
             Operation::get("/v1/lookup", "lookUpCase", "Finds a case by accession number or barcode")
                 .handler(Requires::Cluster(Action::See), Gives::Names, handlers::look_up)
                 .with(Parameter::fields_of::<LookupQuery>())

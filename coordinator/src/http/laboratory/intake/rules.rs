@@ -1,23 +1,29 @@
 //! Sets and tries rules, and applies them to slides that are there already.
 
+use super::handlers;
 use crate::{
     control::intake::scan_report,
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        intake::{
-            commands::IntakeCommand,
+        answers::intake_preview::Preview,
+        data::{
+            commands::{command::Command, edited::Edited, intake::IntakeCommand},
+            records::intake::IntakeRules,
+            state::reader::TableReader as _,
+        },
+        laboratory::intake::{
             numbers::check_new_examples,
             plan::{filing, reported},
-            preview::Preview,
-            records::IntakeRules,
             sources::SlideReader,
         },
-        state::reader::TableReader as _,
-        versions::Edited,
+        people::access::{Action, Resource, Subject},
     },
-    http::joint_changes::{Seen, Versioned},
-    http::{App, Shared, access::RequestActor, search::handlers::with_index, validate},
+    http::{
+        App, Shared,
+        access::RequestActor,
+        joint_changes::{Seen, Versioned},
+        laboratory::search::handlers::with_index,
+        validate,
+    },
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_incoming_http::{
@@ -135,7 +141,7 @@ pub(super) async fn apply(
     Path(team): Path<TeamId>,
     Json(ApplyRule { material, .. }): Json<ApplyRule>,
 ) -> Result<axum::Json<PlannedFiling>, Problem> {
-    super::handlers::fileable(&app, &subject, &team, &material)?;
+    handlers::fileable(&app, &subject, &team, &material)?;
     let unread = || {
         Problem::new(
             Code::Conflict,

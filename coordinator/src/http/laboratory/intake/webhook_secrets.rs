@@ -2,8 +2,11 @@
 
 use crate::{
     control::notifications::webhook_signatures::WebhookKeys,
-    core::access::Action,
-    http::{Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation, validate},
+    core::people::access::Action,
+    http::{
+        Shared, access::Requires, openapi::route_declaration::Operation, safekeeping::audit::clinical_data::Gives,
+        validate,
+    },
 };
 use axum::extract::State;
 use microtome_incoming_http::extract::Json;

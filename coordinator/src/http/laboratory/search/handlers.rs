@@ -2,15 +2,19 @@
 
 use crate::{
     core::{
-        access::{Action, Subject},
-        listing::{material_filter::MaterialFilter, pagination::PresentError},
-        materials::records::MaterialsByAge,
-        search::{cases, materials, visible::VisibleIndex},
-        selection::Among,
-        state::reader::TableReader as _,
-        worklist::views::{person, user_by_name_or_id, with_progress},
+        answers::worklist::{person, user_by_name_or_id, with_progress},
+        compute::selection::Among,
+        data::{
+            records::materials::MaterialsByAge,
+            state::{pagination::PresentError, reader::TableReader as _},
+        },
+        laboratory::{listing::material_filter::MaterialFilter, search::visible::VisibleIndex},
+        people::access::{Action, Subject},
     },
-    http::{App, Shared, audit::clinical_data::Reader, list_problem, response_url_rewriting::json_for, validate},
+    http::{
+        App, Shared, list_problem, response_url_rewriting::json_for, safekeeping::audit::clinical_data::Reader,
+        validate,
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::{ClientAddresses, auth::Caller, extract::Query};

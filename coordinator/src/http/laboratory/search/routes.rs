@@ -2,11 +2,11 @@
 
 use super::handlers;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::route_declaration::{ApiTag, Operation, Parameter},
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{

@@ -4,10 +4,10 @@ use super::links::valid_share;
 use crate::http::{
     Shared,
     access::{Requires, forbidden},
-    annotations::handlers::repaired_page,
-    audit::clinical_data::{Gives, READ_ANNOTATIONS, Reader},
+    laboratory::annotations::handlers::repaired_page,
     leader_forwarding,
     openapi::route_declaration::Operation,
+    safekeeping::audit::clinical_data::{Gives, READ_ANNOTATIONS, Reader},
 };
 use axum::{extract::State, http::request::Parts};
 use microtome_incoming_http::extract::Json;

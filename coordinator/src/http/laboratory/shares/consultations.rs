@@ -7,39 +7,41 @@ use super::{
 };
 use crate::{
     core::{
-        access::Action,
-        accounts::records::Cases,
-        annotations::{
-            self,
-            commands::AnnotationEdits,
-            records::{Annotations, AnnotationsById},
+        data::{
+            commands::{
+                annotations::AnnotationEdits, command::Command, shares::ShareCommand, worklist::WorklistCommand,
+            },
+            records::{
+                actor::Actor,
+                annotations::{Annotations, AnnotationsById},
+                cases::Cases,
+                shares::{ConsultationTerms, ShareRecord, Shares},
+                worklist::{NoteContent, Topic},
+            },
+            state::reader::TableReader as _,
         },
-        command::{Actor, Command},
-        intake::views::is_waiting_list,
-        shares::{
-            commands::ShareCommand,
-            consultations::{self, OpenConsultation},
-            records::{ConsultationTerms, ShareRecord, Shares},
-            views::policy,
+        laboratory::{
+            annotations::pages,
+            intake::case_files::is_waiting_list,
+            shares::{
+                consultations::{self, OpenConsultation},
+                validity::policy,
+            },
         },
-        state::reader::TableReader as _,
-        worklist::{
-            commands::WorklistCommand,
-            records::{NoteContent, Topic},
-        },
+        people::access::Action,
     },
     http::{
         App, Shared,
         access::{RequestActor, Requires, forbidden},
-        annotations::handlers as annotating,
-        audit::clinical_data::{Gives, READ_ANNOTATIONS, READ_CASE, Reader},
+        laboratory::annotations,
         leader_forwarding,
         openapi::{
             common::idempotency_key,
             route_declaration::{ApiTag, Operation},
         },
+        people::teams::routes::case,
         repeatable_request::{RepeatableRequest, has_ended},
-        teams::routes::case,
+        safekeeping::audit::clinical_data::{Gives, READ_ANNOTATIONS, READ_CASE, Reader},
         validate,
     },
 };
@@ -287,12 +289,12 @@ async fn list(
     Json(request): Json<GuestAnnotations>,
 ) -> Result<axum::Json<AnnotationPage>, Problem> {
     let (open, id) = annotated(&app, &request).await?;
-    let mut page = app.read_state(|view| annotations::views::page::<Annotations>(view, &id, request.since, true))?;
+    let mut page = app.read_state(|view| pages::page::<Annotations>(view, &id, request.since, true))?;
     open.hide_texts(&mut page.items);
     if !page.items.is_empty() {
         guest_reader(&app, &parts, &open).await.got_all(READ_ANNOTATIONS, [id.as_str()]);
     }
-    annotating::repaired_page(page).await
+    annotations::handlers::repaired_page(page).await
 }
 
 async fn change(
@@ -302,7 +304,7 @@ async fn change(
 ) -> Result<axum::Json<ChangedAnnotations>, Problem> {
     let (open, material) = annotated(&app, &request).await?;
     let author = open.author();
-    let mut edits = annotating::validated_all(request.changes)?;
+    let mut edits = annotations::handlers::validated_all(request.changes)?;
     for edit in &mut edits {
         let stored = app.read_state(|view| {
             let version = view.get_record::<AnnotationsById>(&(material.clone(), edit.id.clone()))?;
@@ -320,7 +322,7 @@ async fn change(
     };
     let drawn = edits.iter().find(|edit| edit.feature.is_some()).map(|edit| edit.id.clone());
     let topic = Topic::Material(material.clone());
-    let versions = annotating::propose(&app, Some(by), AnnotationEdits { material, author, edits }).await?;
+    let versions = annotations::handlers::propose(&app, Some(by), AnnotationEdits { material, author, edits }).await?;
     if drawn.is_some()
         && versions.iter().any(Option::is_some)
         && !app.read_state(|view| open.has_waiting_note(view, &topic))?

@@ -4,18 +4,15 @@ use super::handlers::{require_target, stored_target};
 use crate::{
     control::upload_inspections,
     core::{
-        access::{Action, Subject},
-        shares::{
-            browsing,
-            records::{ConsultationTerms, ShareRecord},
-            views::ValidShare,
-        },
+        data::records::shares::{ConsultationTerms, ShareRecord},
+        laboratory::shares::{browsing, validity::ValidShare},
+        people::access::{Action, Subject},
     },
     http::{
         App, Shared,
         access::{Requires, forbidden},
-        audit::clinical_data::Gives,
         openapi::route_declaration::Operation,
+        safekeeping::audit::clinical_data::Gives,
         validate,
     },
 };

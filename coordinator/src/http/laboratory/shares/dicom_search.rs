@@ -3,15 +3,14 @@
 use crate::{
     control::upload_inspections,
     core::{
-        materials::pending_inspections::is_pending,
-        shares::{file_tree::Found, views::ValidShare},
-        state::reader::{StateError, StateReader},
+        data::{encoding::stored_records::StateError, records::materials::Found, state::reader::StateReader},
+        laboratory::shares::validity::ValidShare,
+        storage::materials::pending_inspections::is_pending,
     },
     http::{
-        App,
-        audit::clinical_data::{READ_ATTRIBUTES, Reader},
-        leader_forwarding,
-        relay::OriginalClient,
+        App, leader_forwarding,
+        safekeeping::audit::clinical_data::{READ_ATTRIBUTES, Reader},
+        storage::relay::OriginalClient,
     },
 };
 use axum::{

@@ -2,9 +2,10 @@
 
 use super::links::valid_share;
 use crate::{
-    core::shares::{file_tree::Found, views::ValidShare},
+    core::{data::records::materials::Found, laboratory::shares::validity::ValidShare},
     http::{
-        App, Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation, validate,
+        App, Shared, access::Requires, openapi::route_declaration::Operation, safekeeping::audit::clinical_data::Gives,
+        validate,
     },
 };
 use axum::{

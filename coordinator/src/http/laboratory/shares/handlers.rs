@@ -2,15 +2,15 @@
 
 use super::{contents, links::token_hash};
 use crate::{
+    control::upload_inspections,
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        shares::{
-            commands::ShareCommand,
-            records::{ShareRecord, Shares},
-            views,
+        data::{
+            commands::{command::Command, shares::ShareCommand},
+            records::shares::{ShareRecord, Shares},
+            state::reader::TableReader as _,
         },
-        state::reader::TableReader as _,
+        laboratory::shares::validity,
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,
@@ -42,7 +42,7 @@ pub(super) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Page<Share>>, Problem> {
-    let items = app.scan(move |snapshot| views::list(snapshot.view, &subject, Timestamp::now())).await?;
+    let items = app.scan(move |snapshot| validity::list(snapshot.view, &subject, Timestamp::now())).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 
@@ -76,7 +76,7 @@ pub(super) async fn create(
     require_target(&app, &subject, &record).await?;
     if s3 != Some(S3Access::Write) {
         // The creator is told this policy, so it must outlast that of the space.
-        record.hide = app.read_state(|view| views::policy(view, &subject, &record))??;
+        record.hide = app.read_state(|view| validity::policy(view, &subject, &record))??;
     }
     if attributes && record.hide == Redaction::Identifiers {
         return Err(validate::bad_request(
@@ -90,9 +90,9 @@ pub(super) async fn create(
     let record = app.read_state(|view| view.get_record::<Shares>(&share))?.ok_or_else(has_ended)?;
     let path = token.map(|token| Confidential(format!("/t/{token}/files/")));
     let secret_key = s3.map(|_| record.s3_secret_key());
-    let share = app.read_state(|view| views::present(view, share, record))?;
+    let share = app.read_state(|view| validity::present(view, share, record))?;
     if s3.is_some() && !share.hide.is_nothing() {
-        crate::control::upload_inspections::catch_up(&app.control).await;
+        upload_inspections::catch_up(&app.control).await;
     }
     Ok((StatusCode::CREATED, axum::Json(CreatedShare { share, path, secret_key, contents })))
 }
@@ -143,7 +143,7 @@ pub(super) fn stored_target(
 /// Requires that a new share's target exists, and that its creator has the right to it.
 pub(super) async fn require_target(app: &App, subject: &Subject, record: &ShareRecord) -> Result<(), Problem> {
     let target = &record.target;
-    let exists = match (app.read(|snapshot| views::policy(snapshot.view, subject, record)).await?, target) {
+    let exists = match (app.read(|snapshot| validity::policy(snapshot.view, subject, record)).await?, target) {
         (Ok(_), ShareTarget::Space(name)) => app.read_local(|snapshot| snapshot.space(subject, name))?.is_some(),
         (Err(refusal), _) if !subject.sees_everything() => {
             return Err(forbidden(&format!("you may not share {target}: {}", refusal.reason)));

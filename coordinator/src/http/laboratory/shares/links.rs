@@ -6,14 +6,15 @@
 use super::{dicom_search, gallery};
 use crate::{
     core::{
-        command::Command,
-        materials::records::MaterialRecord,
-        shares::{commands::ShareCommand, file_tree::Found, views::ValidShare},
+        data::{
+            commands::{command::Command, shares::ShareCommand},
+            records::materials::{Found, MaterialRecord},
+        },
+        laboratory::shares::validity::ValidShare,
     },
     http::{
-        App, Shared,
-        audit::clinical_data::{READ_ATTRIBUTES, Reader},
-        leader_forwarding,
+        App, Shared, leader_forwarding,
+        safekeeping::audit::clinical_data::{READ_ATTRIBUTES, Reader},
     },
 };
 use axum::{

@@ -2,8 +2,7 @@
 
 use crate::{
     core::{
-        shares::{file_tree::Found, views::ValidShare},
-        spaces::views::files_cursor_after,
+        answers::spaces::files_cursor_after, data::records::materials::Found, laboratory::shares::validity::ValidShare,
     },
     http::App,
 };

@@ -1,13 +1,13 @@
 //! `/v1/shares`, and the links under `/t/`.
 
 mod annotations;
-pub(super) mod consultations;
+pub(crate) mod consultations;
 mod contents;
 mod dicom_search;
-pub(super) mod follower_redirects;
+pub(crate) mod follower_redirects;
 mod gallery;
-pub(super) mod handlers;
-pub(super) mod links;
+pub(crate) mod handlers;
+pub(crate) mod links;
 mod listing;
 mod reading_link;
-pub(super) mod routes;
+pub(crate) mod routes;

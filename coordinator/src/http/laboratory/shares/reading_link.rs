@@ -6,18 +6,21 @@
 
 use super::links::token_hash;
 use crate::{
+    control::upload_inspections,
     core::{
-        access::{Action, Resource, Subject},
-        command::{Actor, Command},
-        materials::records::Materials,
-        shares::{browsing, commands::ShareCommand, records::ShareRecord, views::ValidShare},
-        state::reader::TableReader as _,
+        data::{
+            commands::{command::Command, shares::ShareCommand},
+            records::{actor::Actor, materials::Materials, shares::ShareRecord},
+            state::reader::TableReader as _,
+        },
+        laboratory::shares::{browsing, validity::ValidShare},
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App, Shared,
         access::{RequestActor, Requires},
-        audit::clinical_data::Gives,
         openapi::route_declaration::Operation,
+        safekeeping::audit::clinical_data::Gives,
         validate,
     },
 };
@@ -152,7 +155,7 @@ async fn find_or_prepare(app: &App, mut record: ShareRecord) -> Result<(ValidSha
 async fn store(app: &App, by: Option<Actor>, link: ValidShare) -> Result<(), Problem> {
     let command = ShareCommand::Create { share: link.id, record: Box::new(link.record) };
     app.group.propose_by(by, Command::Share(command)).await?.into_result()?;
-    crate::control::upload_inspections::catch_up(&app.control).await;
+    upload_inspections::catch_up(&app.control).await;
     Ok(())
 }
 

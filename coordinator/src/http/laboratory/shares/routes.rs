@@ -2,15 +2,15 @@
 
 use super::{annotations, contents, gallery, handlers, reading_link};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::idempotency_key,
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{Code, ShareId};

@@ -1,7 +1,10 @@
 //! Lists what scans have left out or doubt, and takes the answers.
 
 use crate::{
-    core::sources::{answers::refusal, commands::SourceCommand, findings::findings},
+    core::{
+        changes::sources::answers::refusal, data::commands::sources::SourceCommand,
+        laboratory::sources::findings::findings,
+    },
     http::{Shared, access::RequestActor, validate},
 };
 use axum::{Extension, extract::State};

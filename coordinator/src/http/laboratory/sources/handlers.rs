@@ -2,14 +2,16 @@
 
 use crate::{
     core::{
-        command::{Actor, Command},
-        nodes::records::Nodes,
-        sources::{
-            commands::SourceCommand,
-            records::{SourceRecord, Sources},
-            roots,
+        data::{
+            commands::{command::Command, sources::SourceCommand},
+            records::{
+                actor::Actor,
+                nodes::Nodes,
+                sources::{SourceRecord, Sources},
+            },
+            state::reader::TableReader as _,
         },
-        state::reader::TableReader as _,
+        laboratory::sources::roots,
     },
     http::{App, Shared, access::RequestActor, validate},
 };

@@ -2,10 +2,15 @@
 
 use crate::{
     core::{
-        command::{Actor, Command},
-        materials::records::{MaterialRecord, Materials},
-        sources::views::offline,
-        state::reader::TableReader as _,
+        answers::sources::offline,
+        data::{
+            commands::command::Command,
+            records::{
+                actor::Actor,
+                materials::{MaterialRecord, Materials},
+            },
+            state::reader::TableReader as _,
+        },
     },
     http::App,
 };

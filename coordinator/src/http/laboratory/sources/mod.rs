@@ -3,5 +3,5 @@
 mod findings;
 mod handlers;
 mod holds;
-pub(super) mod node_calls;
-pub(super) mod routes;
+pub(crate) mod node_calls;
+pub(crate) mod routes;

@@ -2,15 +2,19 @@
 
 use crate::{
     core::{
-        materials::records::Materials,
-        sources::{
-            commands::SourceCommand,
-            records::{SourceRecord, SourceSettings, Sources},
-            upkeep::{known_files, scan_notes},
-            views::offline,
+        answers::{
+            source_upkeep::{known_files, scan_notes},
+            sources::offline,
         },
-        standby::records::is_standby,
-        state::reader::TableReader as _,
+        data::{
+            commands::sources::SourceCommand,
+            records::{
+                materials::Materials,
+                sources::{SourceRecord, SourceSettings, Sources},
+            },
+            state::reader::TableReader as _,
+        },
+        storage::cluster::role::is_standby,
     },
     http::{App, Shared, validate},
 };

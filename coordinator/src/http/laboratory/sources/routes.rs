@@ -2,15 +2,15 @@
 
 use super::{findings, handlers};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::page,
             route_declaration::{ApiTag, Operation},
         },
-        spaces::routes::space,
+        safekeeping::audit::clinical_data::Gives,
+        storage::spaces::routes::space,
     },
 };
 use microtome_proto::Code;

@@ -1,8 +1,8 @@
 //! Gives the page a key for what it keeps in the browser, so that the next user of that browser cannot read it.
 
 use crate::{
-    core::access::Action,
-    http::{Shared, access::Requires, audit::clinical_data::Gives, openapi::route_declaration::Operation},
+    core::people::access::Action,
+    http::{Shared, access::Requires, openapi::route_declaration::Operation, safekeeping::audit::clinical_data::Gives},
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::auth::Caller;

@@ -2,25 +2,27 @@
 
 use crate::{
     core::{
-        access::{Action, Subject},
-        accounts::owners::owner_of,
-        annotations::records::AnnotationsById,
-        command::{Actor, Command},
-        intake::commands::IntakeCommand,
-        state::reader::TableReader as _,
-        versions::Edited,
-        worklist::{
-            commands::WorklistCommand,
-            records::{NoteContent, Notes, SlideReaders, Topic},
-            views,
+        answers::worklist,
+        data::{
+            commands::{command::Command, edited::Edited, intake::IntakeCommand, worklist::WorklistCommand},
+            records::{
+                actor::Actor,
+                annotations::AnnotationsById,
+                worklist::{NoteContent, Notes, SlideReaders, Topic},
+            },
+            state::reader::TableReader as _,
+        },
+        people::{
+            access::{Action, Subject},
+            owners::owner_of,
         },
     },
-    http::joint_changes::Seen,
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        audit::clinical_data::{READ_NOTES, Reader},
+        joint_changes::Seen,
         repeatable_request::RepeatableRequest,
+        safekeeping::audit::clinical_data::{READ_NOTES, Reader},
         validate,
     },
 };
@@ -73,7 +75,7 @@ pub(super) async fn notes(
     Path(id): Path<String>,
 ) -> Result<axum::Json<Vec<Note>>, Problem> {
     let topic = topic(&app, &subject, &id)?;
-    let notes = app.read_state(|view| views::notes(view, &topic))?;
+    let notes = app.read_state(|view| worklist::notes(view, &topic))?;
     if !notes.is_empty() {
         reader.got_all(READ_NOTES, [id.as_str()]);
     }
@@ -104,7 +106,7 @@ pub(super) async fn add_note(
     let to = to.map(|name| participant(&app, &name, &topic)).transpose()?;
     let (by, account) = (app.recorded_name(&caller)?, app.account_of(&caller)?);
     let signature = app
-        .read_state(|view| views::person(view, account))?
+        .read_state(|view| worklist::person(view, account))?
         .map_or_else(|| by.clone(), |user| user.display_name.unwrap_or(user.name));
     let content = NoteContent { text, by, signature, annotation, to };
     request.propose(&app, actor, Command::Worklist(WorklistCommand::AddNote { topic, content })).await?;
@@ -135,7 +137,8 @@ pub(super) async fn notices(
     Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Vec<NoteNotice>>, Problem> {
     let user = app.account_of(&caller)?;
-    let notices = user.map_or(Ok(Vec::new()), |user| app.read_state(|view| views::notices(view, &subject, &user)))?;
+    let notices =
+        user.map_or(Ok(Vec::new()), |user| app.read_state(|view| worklist::notices(view, &subject, &user)))?;
     reader.got_all(READ_NOTES, notices.iter().map(|notice| notice.on.as_str()));
     Ok(axum::Json(notices))
 }
@@ -155,8 +158,8 @@ pub(super) async fn colleagues(
     Query(query): Query<ColleaguesQuery>,
 ) -> Result<axum::Json<Vec<Colleague>>, Problem> {
     let found = app.read_state(|view| match &query.space {
-        Some(space) => views::colleagues_in_space(view, &subject, space),
-        None => views::colleagues(view, &subject),
+        Some(space) => worklist::colleagues_in_space(view, &subject, space),
+        None => worklist::colleagues(view, &subject),
     })?;
     Ok(axum::Json(found))
 }
@@ -181,7 +184,7 @@ async fn propose(app: &App, by: Option<Actor>, command: WorklistCommand) -> Resu
 /// Checks the rights again, because the guard of materials lets the id of a case through.
 fn topic(app: &App, subject: &Subject, id: &str) -> Result<Topic, Problem> {
     let topic = Topic::parse(id).ok_or_else(|| validate::bad_request("the path has no valid id".to_owned()))?;
-    let allowed = app.read_state(|view| views::name_if_allowed(view, subject, Action::Annotate, &topic))?;
+    let allowed = app.read_state(|view| worklist::name_if_allowed(view, subject, Action::Annotate, &topic))?;
     allowed.map(|_| topic).ok_or_else(|| Problem::new(Code::NotFound, format!("there is no {id}")))
 }
 
@@ -189,9 +192,9 @@ fn topic(app: &App, subject: &Subject, id: &str) -> Result<Topic, Problem> {
 fn participant(app: &App, name: &str, topic: &Topic) -> Result<UserId, Problem> {
     validate::name("user", name)?;
     let found = app.read_state(|view| {
-        let Some(user) = views::person(view, views::user_by_name_or_id(view, name)?)? else { return Ok(None) };
+        let Some(user) = worklist::person(view, worklist::user_by_name_or_id(view, name)?)? else { return Ok(None) };
         let subject = Subject::of_owner(view, Some(&owner_of(&user.id)))?;
-        Ok(views::name_if_allowed(view, &subject, Action::Annotate, topic)?.map(|_| user.id))
+        Ok(worklist::name_if_allowed(view, &subject, Action::Annotate, topic)?.map(|_| user.id))
     })?;
     found.ok_or_else(|| {
         validate::bad_request(format!(

@@ -2,4 +2,4 @@
 
 mod browser_key;
 mod handlers;
-pub(super) mod routes;
+pub(crate) mod routes;

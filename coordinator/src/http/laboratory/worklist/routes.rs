@@ -1,17 +1,17 @@
 //! The routes of assignments, notes, notices and seen slides.
 
-use super::handlers;
+use super::{browser_key, handlers};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::{idempotency_key, material},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
-        teams::routes::case,
+        people::teams::routes::case,
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{Code, worklist::ColleaguesQuery};
@@ -85,7 +85,7 @@ pub(crate) fn api_tag() -> ApiTag {
                 .with([number()])
                 .returns_empty(204, "The note stays.")
                 .errors(&[Code::Upgrading]),
-            super::browser_key::route(),
+            browser_key::route(),
             Operation::get("/v1/me/colleagues", "listColleagues", "Lists the people in the caller's teams")
                 .handler(Requires::Cluster(Action::See), Gives::Nothing, handlers::colleagues)
                 .with(Parameter::fields_of::<ColleaguesQuery>())

@@ -2,9 +2,11 @@
 
 use super::login::wrong_login;
 use crate::{
-    core::{
-        accounts::records::{StoredPasswordHash, UsersByName},
-        background::records::{Failure, Job, JobKind, Severity},
+    core::data::{
+        records::{
+            accounts::{StoredPasswordHash, UsersByName},
+            background::{Failure, Job, JobKind, Severity},
+        },
         state::reader::TableReader as _,
     },
     http::App,

@@ -3,14 +3,14 @@
 //! A failed login reveals nothing. Unknown and disabled users get the same response as a wrong password, after the same
 //! delay.
 
+use super::provider_login;
 use crate::{
-    core::{
-        accounts::{
-            commands::AccountCommand,
-            records::{SessionRecord, Sessions, UserRecord, Users, UsersByName},
+    core::data::{
+        commands::{accounts::AccountCommand, command::Command, outcome::Outcome},
+        records::{
+            accounts::{SessionRecord, Sessions, UserRecord, Users, UsersByName},
+            actor::Actor,
         },
-        command::{Actor, Command},
-        outcome::Outcome,
         state::reader::TableReader as _,
     },
     http::{App, Shared, leader_forwarding, validate},
@@ -85,7 +85,7 @@ pub(crate) async fn refresh(
     let session =
         app.read_state(|view| view.get_record::<Sessions>(&old.session))?.filter(matches_token).ok_or_else(invalid)?;
     let confirmation = match old.confirmation() {
-        Some(last) => Some(super::provider_login::confirm_again(&app, &session.user, &old.session, last).await?), // Turning passwords off also ends the sessions that began with one.
+        Some(last) => Some(provider_login::confirm_again(&app, &session.user, &old.session, last).await?), // Turning passwords off also ends the sessions that began with one.
         None if app
             .read_state(|view| view.get_record::<Users>(&session.user))?
             .is_some_and(|user| !app.takes_password_of(&user)) =>

@@ -2,12 +2,19 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::{commands::AccountCommand, records::Users, registration_and_removal_commands::UserLifecycleCommand},
-        command::Command,
-        state::reader::TableReader as _,
+        data::{
+            commands::{accounts::AccountCommand, command::Command, registration_and_removal::UserLifecycleCommand},
+            encoding::stored_records,
+            records::accounts::Users,
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
-    http::{App, Shared, access::RequestActor, validate, validate::email},
+    http::{
+        App, Shared,
+        access::RequestActor,
+        validate::{self, email},
+    },
     login::password_digest,
 };
 use axum::{Extension, extract::State, http::StatusCode};
@@ -30,7 +37,7 @@ pub(crate) async fn show(
     let administrator = app.may(&subject, Action::Administer, Resource::Cluster)?;
     let (user, teams) = match app.account_of(&caller)? {
         Some(id) => app.read_local(|snapshot| {
-            Ok::<_, crate::core::state::reader::StateError>((snapshot.user(&id)?, snapshot.memberships(&id)?))
+            Ok::<_, stored_records::StateError>((snapshot.user(&id)?, snapshot.memberships(&id)?))
         })?,
         None => (None, Vec::new()),
     };

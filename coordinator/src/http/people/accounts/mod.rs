@@ -1,10 +1,10 @@
 //! The API for registration, login and tokens.
 
 mod attempts;
-pub(super) mod login;
-pub(super) mod me;
+pub(in crate::http) mod login;
+pub(in crate::http) mod me;
 mod provider_groups;
-pub(super) mod provider_login;
-pub(super) mod registration;
-pub(super) mod routes;
-pub(super) mod tokens;
+pub(crate) mod provider_login;
+pub(crate) mod registration;
+pub(crate) mod routes;
+pub(crate) mod tokens;

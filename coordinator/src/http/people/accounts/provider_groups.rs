@@ -3,22 +3,22 @@
 use crate::{
     control::provider_checks::groups_job,
     core::{
-        accounts::{
-            provider_login::{ProviderLogin, first_team_named},
-            records::Users,
-            registration_and_removal_commands::ProviderUser,
+        data::{
+            commands::{accounts::ProviderLogin, command::Command, registration_and_removal::ProviderUser},
+            records::{
+                accounts::Users,
+                background::{Failure, Severity},
+            },
+            state::reader::TableReader as _,
         },
-        background::records::{Failure, Severity},
-        command::Command,
-        state::reader::TableReader as _,
+        people::accounts::provider_login::first_team_named,
     },
     http::{App, access::forbidden},
     login::openid_connect::{Claims, LoginProvider},
 };
 use microtome_proto::{
     Problem,
-    account::TeamRole,
-    account::is_email,
+    account::{TeamRole, is_email},
     token::{Person, find_claim},
 };
 use serde_json::Value;

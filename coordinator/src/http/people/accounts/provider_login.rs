@@ -3,17 +3,19 @@
 use super::provider_groups;
 use crate::{
     control::provider_checks::{logins_job, renewals_job},
-    core::{
-        accounts::commands::AccountCommand,
-        background::records::{Failure, Severity},
-        command::{Actor, Command},
+    core::data::{
+        commands::{accounts::AccountCommand, command::Command},
+        records::{
+            actor::Actor,
+            background::{Failure, Severity},
+        },
     },
     http::{
         App, Shared,
         access::{Requires, forbidden},
-        audit::clinical_data::Gives,
         leader_forwarding,
         openapi::route_declaration::{ApiTag, Operation},
+        safekeeping::audit::clinical_data::Gives,
     },
     login::{
         Confirmation, RefreshToken,

@@ -6,22 +6,27 @@
 use crate::{
     control::{
         Control,
-        notifications::{self, AccountMailer},
+        notifications::{self, AccountMailer, recipient_validation},
     },
     core::{
-        accounts::{
-            commands::AccountCommand,
-            invitations,
-            records::{StoredPasswordHash, UserRecord, Users},
-            registration_and_removal_commands::{NewUser, UserLifecycleCommand},
+        data::{
+            commands::{
+                accounts::AccountCommand,
+                command::Command,
+                outcome::Outcome,
+                registration_and_removal::{NewUser, UserLifecycleCommand},
+            },
+            records::{
+                accounts::{StoredPasswordHash, UserRecord, Users},
+                actor::Actor,
+            },
+            state::reader::TableReader as _,
         },
-        command::{Actor, Command},
-        outcome::Outcome,
-        state::reader::TableReader as _,
+        people::accounts::invitations,
     },
     http::{
         App, Shared, leader_forwarding,
-        users::handlers::unexpected,
+        people::users::handlers::unexpected,
         validate::{self, email},
     },
     login::{AttemptLimiter, InvitationToken, password_digest},
@@ -304,7 +309,7 @@ impl App {
         if !self.registrations.mailer.can_send() {
             return Err(no_mail_server("ask an administrator of the cluster"));
         }
-        notifications::check(&[format!("mailto:{email}")], &self.config.messages).map_err(validate::bad_request)
+        recipient_validation::check(&[format!("mailto:{email}")], &self.config.messages).map_err(validate::bad_request)
     }
 
     /// Applies the limit for account e-mails, and for registrations that nobody has invited.

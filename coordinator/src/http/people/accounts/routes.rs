@@ -1,15 +1,15 @@
 //! `/v1/login`, `/v1/register`, `/v1/logout`, `/v1/me` and `/v1/tokens/revoke`.
 
-use super::{login, me, registration, tokens};
+use super::{me, registration, tokens};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::location,
             route_declaration::{ApiTag, Operation},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{Code, account::User};

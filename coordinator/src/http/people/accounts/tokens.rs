@@ -3,9 +3,11 @@
 use crate::{
     control::account_maintenance::sync_revoked,
     core::{
-        access::{Action, Resource, Subject},
-        accounts::{commands::AccountCommand, revoked_tokens},
-        command::Command,
+        data::commands::{accounts::AccountCommand, command::Command},
+        people::{
+            access::{Action, Resource, Subject},
+            accounts::revoked_tokens,
+        },
     },
     http::{
         App, Shared,

@@ -2,13 +2,15 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::{commands::AccountCommand, records::Sessions},
-        command::Command,
-        grants::{leftovers, views},
-        state::reader::TableReader as _,
+        answers::grants::list,
+        data::{
+            commands::{accounts::AccountCommand, command::Command},
+            records::accounts::Sessions,
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
-    http::{Shared, access::RequestActor, shares},
+    http::{Shared, access::RequestActor, laboratory::shares},
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_incoming_http::extract::Path;
@@ -22,7 +24,7 @@ pub(super) async fn list(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
 ) -> Result<axum::Json<Page<Grant>>, Problem> {
-    let items = app.scan(move |snapshot| views::list(snapshot.view, &subject, Timestamp::now())).await?;
+    let items = app.scan(move |snapshot| list::list(snapshot.view, &subject, Timestamp::now())).await?;
     Ok(axum::Json(Page { items, next_cursor: None }))
 }
 

@@ -1,4 +1,4 @@
 //! `/v1/grants`.
 
-pub(super) mod handlers;
-pub(super) mod routes;
+pub(crate) mod handlers;
+pub(crate) mod routes;

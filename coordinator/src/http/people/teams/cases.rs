@@ -2,17 +2,24 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::commands::{AccountCommand, CaseChanges, NewCase},
-        command::Command,
-        outcome::Outcome,
-        versions::Edited,
-        worklist::views::may_describe,
+        answers::worklist::may_describe,
+        data::commands::{
+            accounts::{AccountCommand, CaseChanges, NewCase},
+            command::Command,
+            edited::Edited,
+            outcome::Outcome,
+        },
+        people::access::{Action, Resource, Subject},
     },
-    http::joint_changes::{Seen, Versioned},
     http::{
-        App, Shared, access::RequestActor, audit::clinical_data::Reader, openapi::handler_types::Created,
-        response_url_rewriting::json_for, users::handlers::unexpected, validate,
+        App, Shared,
+        access::RequestActor,
+        joint_changes::{Seen, Versioned},
+        openapi::handler_types::Created,
+        people::users::handlers::unexpected,
+        response_url_rewriting::json_for,
+        safekeeping::audit::clinical_data::Reader,
+        validate,
     },
 };
 use axum::{

@@ -2,18 +2,15 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::commands::AccountCommand,
-        command::Command,
-        outcome::Outcome,
-        versions::Edited,
+        data::commands::{accounts::AccountCommand, command::Command, edited::Edited, outcome::Outcome},
+        people::access::{Action, Resource, Subject},
     },
-    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
+        joint_changes::{Seen, Versioned},
         openapi::handler_types::Created,
-        users::handlers::unexpected,
+        people::users::handlers::unexpected,
         validate,
     },
 };

@@ -2,19 +2,15 @@
 
 use crate::{
     core::{
-        access::Subject,
-        accounts::{
-            commands::AccountCommand, invitations::may_invite, registration_and_removal_commands::UserLifecycleCommand,
-        },
-        command::Command,
+        data::commands::{accounts::AccountCommand, command::Command, registration_and_removal::UserLifecycleCommand},
+        people::{access::Subject, accounts::invitations::may_invite},
     },
     http::{
         Shared,
         access::{RequestActor, forbidden},
+        people::users::handlers::unexpected,
         repeatable_request::{RepeatableRequest, has_ended},
-        users::handlers::unexpected,
-        validate,
-        validate::email,
+        validate::{self, email},
     },
     login::InvitationToken,
 };

@@ -1,6 +1,6 @@
 //! The API for teams, their cases and invitations.
 
-pub(super) mod cases;
-pub(super) mod handlers;
-pub(super) mod invitations;
-pub(super) mod routes;
+pub(in crate::http) mod cases;
+pub(in crate::http) mod handlers;
+pub(in crate::http) mod invitations;
+pub(crate) mod routes;

@@ -1,17 +1,17 @@
 //! `/v1/teams`, `/v1/invitations`, `/v1/people` and `/v1/cases`.
 
-use super::{cases, handlers, invitations};
+use super::{handlers, invitations};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
-        deletions::{handlers::delete_case, routes::deletion_header},
         openapi::{
             common::{idempotency_key, link, location, next, page},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Link, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
+        storage::deletions::{handlers::delete_case, routes::deletion_header},
     },
 };
 use microtome_proto::{

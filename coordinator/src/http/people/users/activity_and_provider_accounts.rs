@@ -2,13 +2,13 @@
 //! once per hour and user.
 
 use crate::{
-    core::{
-        accounts::{
-            commands::AccountCommand,
-            records::{ProviderRights, UserRecord, Users},
-            registration_and_removal_commands::{ProviderUser, UserLifecycleCommand},
+    core::data::{
+        commands::{
+            accounts::AccountCommand,
+            command::Command,
+            registration_and_removal::{ProviderUser, UserLifecycleCommand},
         },
-        command::Command,
+        records::accounts::{ProviderRights, UserRecord, Users},
         state::reader::TableReader as _,
     },
     http::App,

@@ -1,23 +1,20 @@
 //! `/v1/users`: user management. Non-administrators can only access their own account.
 
 use crate::{
-    core::{
-        accounts::{
-            commands::AccountCommand,
-            registration_and_removal_commands::{NewUser, UserLifecycleCommand},
-        },
+    core::data::commands::{
+        accounts::AccountCommand,
         command::Command,
+        edited::Edited,
         outcome::Outcome,
-        versions::Edited,
+        registration_and_removal::{NewUser, UserLifecycleCommand},
     },
-    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared,
         access::RequestActor,
+        joint_changes::{Seen, Versioned},
         openapi::handler_types::Created,
         repeatable_request::{RepeatableRequest, has_ended},
-        validate,
-        validate::email,
+        validate::{self, email},
     },
 };
 use axum::{

@@ -1,5 +1,5 @@
 //! The API for managing users.
 
-pub(super) mod activity_and_provider_accounts;
-pub(super) mod handlers;
-pub(super) mod routes;
+pub(crate) mod activity_and_provider_accounts;
+pub(crate) mod handlers;
+pub(crate) mod routes;

@@ -2,16 +2,16 @@
 
 use super::handlers;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
-        grants,
         openapi::{
             common::{idempotency_key, location, next, page, user},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Link, Operation, Parameter},
         },
+        people::grants,
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{Code, SessionId, account::CreatedAccessToken, limits::LIFE_S_MAX};

@@ -2,15 +2,19 @@
 
 use crate::{
     core::{
-        archive::{commands::ArchiveCommand, policy::policy_for},
-        command::{Actor, Command},
-        materials::records::{MaterialRecord, Materials},
-        state::reader::TableReader as _,
-        versions::Edited,
+        data::{
+            commands::{archive::ArchiveCommand, command::Command, edited::Edited},
+            records::{
+                actor::Actor,
+                materials::{MaterialRecord, Materials},
+            },
+            state::reader::TableReader as _,
+        },
+        safekeeping::archive::policy::policy_for,
     },
-    http::joint_changes::Seen,
     http::{
-        App, Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for, validate,
+        App, Shared, access::RequestActor, joint_changes::Seen, response_url_rewriting::json_for,
+        safekeeping::audit::clinical_data::Reader, validate,
     },
 };
 use axum::{

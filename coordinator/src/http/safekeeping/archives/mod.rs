@@ -2,4 +2,4 @@
 
 mod handlers;
 mod recovery;
-pub(super) mod routes;
+pub(crate) mod routes;

@@ -1,7 +1,7 @@
 //! Recovers the copies in an archive that a restored or new cluster state does not know.
 
 use crate::{
-    core::archive::policy::ArchivePolicy,
+    core::safekeeping::archive::policy::ArchivePolicy,
     http::{App, Shared, access::RequestActor, validate},
 };
 use axum::extract::State;

@@ -1,15 +1,16 @@
 //! What a route gives out about patients, and how that reaches the audit log.
 
+use super::read_log::note_read;
 use crate::{
     core::{
-        audit::reads::{place, place_of},
-        command::Actor,
-        runs::records::Runs,
-        selection::rows::SelectedFile,
-        shares::views::ValidShare,
-        state::reader::TableReader as _,
+        data::{
+            records::{actor::Actor, runs::Runs},
+            state::reader::TableReader as _,
+        },
+        laboratory::{search::rows::SelectedFile, shares::validity::ValidShare},
+        safekeeping::audit::reads::{place, place_of},
     },
-    http::{App, access::RequestActor, audit::read_log::note_read},
+    http::{App, access::RequestActor},
 };
 use axum::{
     RequestPartsExt as _,

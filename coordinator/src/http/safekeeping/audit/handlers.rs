@@ -2,13 +2,16 @@
 
 use crate::{
     core::{
-        access::Subject,
-        admission::records::SeenKeyPairs,
-        audit::{records::AuditChain, views::AuditPager},
-        command::{Actor, Command},
-        materials::records::Materials,
-        sources::records::Sources,
-        state::reader::{StateError, StateReader, TableReader as _},
+        answers::audit::AuditPager,
+        data::{
+            commands::command::Command,
+            encoding::stored_records::StateError,
+            records::{
+                actor::Actor, admission::SeenKeyPairs, audit::AuditChain, materials::Materials, sources::Sources,
+            },
+            state::reader::{StateReader, TableReader as _},
+        },
+        people::access::Subject,
     },
     http::{App, Shared, validate},
 };

@@ -1,7 +1,7 @@
 //! The audit log.
 
-pub(super) mod clinical_data;
-pub(super) mod handlers;
-pub(super) mod read_log;
-pub(super) mod routes;
-pub(super) mod surveys;
+pub(crate) mod clinical_data;
+pub(crate) mod handlers;
+pub(crate) mod read_log;
+pub(crate) mod routes;
+pub(crate) mod surveys;

@@ -4,11 +4,14 @@
 
 use crate::{
     core::{
-        audit::{
-            commands::AuditCommand,
-            reads::{PLACE_SEPARATOR, REFUSE_LOGIN, Read},
+        data::{
+            commands::{
+                audit::{AuditCommand, Read},
+                command::Command,
+            },
+            records::actor::Actor,
         },
-        command::{Actor, Command},
+        safekeeping::audit::reads::{PLACE_SEPARATOR, REFUSE_LOGIN},
     },
     http::{App, Shared},
     raft::Leader,

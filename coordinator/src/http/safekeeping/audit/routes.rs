@@ -1,11 +1,10 @@
 //! `/v1/audit`.
 
-use super::handlers;
+use super::{clinical_data::Gives, handlers};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         leader_forwarding::Forwarding,
         openapi::{
             common::{next, page},

@@ -4,13 +4,15 @@
 
 use crate::{
     core::{
-        access::{Action, Subject},
-        audit::{actions::is_action, filters::AuditFilters, records::AuditChain, views::AuditPager},
-        listing::pagination::PresentError,
-        materials::records::MaterialsByAge,
-        search::materials,
-        state::reader::{StateError, TableReader as _},
-        view_context::ClusterSnapshot,
+        answers::{audit::AuditPager, search::materials},
+        data::{
+            encoding::stored_records::StateError,
+            records::{audit::AuditChain, materials::MaterialsByAge},
+            state::{pagination::PresentError, reader::TableReader as _},
+        },
+        people::access::{Action, Subject},
+        safekeeping::audit::{actions::is_action, filters::AuditFilters},
+        storage::nodes::snapshot::ClusterSnapshot,
     },
     http::App,
 };

@@ -4,11 +4,14 @@
 use crate::{
     control::{account_maintenance::sync_revoked, unknown_replicas::RecoveryAction},
     core::{
-        access::{Action, Subject},
-        command::Command,
-        materials::records::Materials,
-        recovery::{commands::RecoveryCommand, descriptions, review::restore_state},
-        state::reader::{StateError, TableReader as _},
+        data::{
+            commands::{command::Command, recovery::RecoveryCommand},
+            encoding::stored_records::StateError,
+            records::materials::Materials,
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Subject},
+        safekeeping::recovery::review::restore_state,
     },
     http::{App, Shared, access::RequestActor, validate},
 };

@@ -1,4 +1,4 @@
 //! The API for files that the cluster state does not know.
 
-pub(super) mod handlers;
-pub(super) mod routes;
+pub(crate) mod handlers;
+pub(crate) mod routes;

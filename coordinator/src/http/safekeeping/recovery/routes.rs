@@ -2,15 +2,15 @@
 
 use super::handlers;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::{Gives, READ_RECORDS},
         openapi::{
             common::text,
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::{Gives, READ_RECORDS},
     },
 };
 use microtome_proto::Code;

@@ -2,10 +2,13 @@
 
 use crate::{
     core::{
-        command::Command,
-        holds::{places::HoldCommand, views},
+        answers::holds,
+        data::commands::{command::Command, holds::HoldCommand},
     },
-    http::{Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for, validate},
+    http::{
+        Shared, access::RequestActor, response_url_rewriting::json_for, safekeeping::audit::clinical_data::Reader,
+        validate,
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::{
@@ -24,7 +27,7 @@ pub(super) async fn places(
     State(app): Shared,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<PlaceHold>>, Problem> {
-    app.read(|snapshot| views::places(snapshot.view, &query)).await.map(axum::Json)
+    app.read(|snapshot| holds::places(snapshot.view, &query)).await.map(axum::Json)
 }
 
 pub(super) async fn files(
@@ -33,7 +36,7 @@ pub(super) async fn files(
     client: ClientAddresses,
     Query(query): Query<PageQuery>,
 ) -> Result<axum::Json<Page<Material>>, Problem> {
-    let page = app.read(|snapshot| views::files(&snapshot, Timestamp::now(), &query)).await?;
+    let page = app.read(|snapshot| holds::files(&snapshot, Timestamp::now(), &query)).await?;
     reader.got_files(&page.items);
     Ok(json_for(&client, page))
 }
@@ -51,5 +54,5 @@ pub(super) async fn change(
     let place = app.place_named(&caller, change.case.as_ref(), change.space.as_deref())?;
     let command = Command::Hold(HoldCommand::Change { place: place.clone(), change });
     app.group.propose_by(by, command).await?.into_result()?;
-    app.read_state(|view| views::of_place(view, &place)).map(axum::Json)
+    app.read_state(|view| holds::of_place(view, &place)).map(axum::Json)
 }

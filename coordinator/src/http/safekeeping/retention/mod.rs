@@ -1,10 +1,10 @@
 //! The rules of a case or a space on how long its files stay.
 
 mod holds;
-pub(super) mod routes;
+pub(crate) mod routes;
 
 use crate::{
-    core::spaces::records::CaseOrSpace,
+    core::data::records::spaces::CaseOrSpace,
     http::{App, validate},
 };
 use microtome_incoming_http::auth::Caller;

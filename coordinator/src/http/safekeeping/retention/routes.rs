@@ -2,14 +2,14 @@
 
 use super::holds;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::{next, page},
             route_declaration::{ApiTag, Operation},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::Code;

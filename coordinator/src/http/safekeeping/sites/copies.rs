@@ -3,19 +3,25 @@
 use super::handlers::require_scope;
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        accounts::owners::subject_name,
-        command::Command,
-        second_sites::{
-            changes::{JournalExcerpt, ScopePosition, is_in_scope, scope_changes},
-            commands::SiteCommand,
-            copied_work::Copier,
+        answers::{
+            replicated_changes::{JournalExcerpt, ScopePosition, is_in_scope, scope_changes},
+            worklist::name_if_allowed,
         },
-        worklist::{records::Topic, views::name_if_allowed},
+        data::{
+            commands::{
+                command::Command,
+                second_sites::{Copier, SiteCommand},
+            },
+            records::worklist::Topic,
+        },
+        people::{
+            access::{Action, Resource, Subject},
+            owners::subject_name,
+        },
     },
     http::{
-        App, Shared, access::RequestActor, annotations::handlers::validated_all, response_url_rewriting::rewrite,
-        validate,
+        App, Shared, access::RequestActor, laboratory::annotations::handlers::validated_all,
+        response_url_rewriting::rewrite, validate,
     },
 };
 use axum::{Extension, extract::State, http::StatusCode};

@@ -2,16 +2,15 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        command::Command,
-        second_sites::{
-            commands::SiteCommand,
-            conflicts::Conflicts,
-            records::{Sites, all_sites, scope_key},
+        data::{
+            commands::{command::Command, second_sites::SiteCommand},
+            records::second_sites::{Conflicts, Sites, scope_key},
+            state::reader::TableReader as _,
         },
-        state::reader::TableReader as _,
+        people::access::{Action, Resource, Subject},
+        safekeeping::second_sites::lookup::all_sites,
     },
-    http::{App, Shared, access::RequestActor, users::handlers::unexpected, validate},
+    http::{App, Shared, access::RequestActor, people::users::handlers::unexpected, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_incoming_http::{

@@ -2,4 +2,4 @@
 
 mod copies;
 mod handlers;
-pub(super) mod routes;
+pub(crate) mod routes;

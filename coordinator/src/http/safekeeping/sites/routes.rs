@@ -2,14 +2,14 @@
 
 use super::{copies, handlers};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::{Gives, READ_RECORDS},
         openapi::{
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::{Gives, READ_RECORDS},
     },
 };
 use microtome_proto::{Code, copies::ChangesQuery};

@@ -3,4 +3,4 @@
 mod files;
 mod records;
 mod roles;
-pub(super) mod routes;
+pub(crate) mod routes;

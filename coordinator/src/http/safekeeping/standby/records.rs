@@ -3,17 +3,21 @@
 use crate::{
     control::account_maintenance::sync_revoked,
     core::{
-        accounts::commands::AccountCommand,
-        cluster::records::Meta,
-        command::Command,
-        standby::{
-            commands::{CopyTerms, StandbyCommand},
-            pages::{Position, RecordPage},
-            receive,
-            records::role,
+        changes::{
             set_aside,
+            standby::{pages::RecordPage, receive},
         },
-        state::reader::{StateError, TableReader as _},
+        data::{
+            commands::{
+                accounts::AccountCommand,
+                command::Command,
+                standby::{CopyTerms, StandbyCommand},
+            },
+            encoding::stored_records::StateError,
+            records::{cluster::Meta, mirror_pages::Position},
+            state::reader::TableReader as _,
+        },
+        storage::cluster::role::role,
     },
     http::{App, Shared, access::RequestActor, leader_forwarding::verified_peer, validate},
 };

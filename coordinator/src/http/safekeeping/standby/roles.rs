@@ -2,13 +2,16 @@
 
 use crate::{
     core::{
-        access::Subject,
-        cluster::records::Meta,
-        command::Command,
-        second_sites::conflicts::count_conflicts,
-        standby::{apply::unfinished_uploads, commands::StandbyCommand, records::role},
-        state::reader::{StateError, TableReader as _},
-        view_context::ClusterSnapshot,
+        answers::alerts::evidence::conflicts::count_conflicts,
+        changes::standby::apply::unfinished_uploads,
+        data::{
+            commands::{command::Command, standby::StandbyCommand},
+            encoding::stored_records::StateError,
+            records::cluster::Meta,
+            state::reader::TableReader as _,
+        },
+        people::access::Subject,
+        storage::{cluster::role::role, nodes::snapshot::ClusterSnapshot},
     },
     http::{App, Shared, access::RequestActor},
 };

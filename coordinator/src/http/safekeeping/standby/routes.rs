@@ -2,16 +2,16 @@
 
 use super::{files, records, roles};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::{Gives, READ_RECORDS},
         leader_forwarding::Forwarding,
         openapi::{
             common::material,
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::{Gives, READ_RECORDS},
     },
 };
 use microtome_proto::{Code, standby::PageOptions};

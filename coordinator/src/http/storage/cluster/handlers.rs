@@ -2,11 +2,12 @@
 
 use crate::{
     core::{
-        accounts::commands::AccountCommand,
-        alerts::{activity, disk_forecast::room_trend},
-        cluster::records::bandwidth,
-        command::{Actor, Command},
-        outcome::Outcome,
+        answers::alerts::{activity, disk_forecast::room_trend},
+        data::{
+            commands::{accounts::AccountCommand, command::Command, outcome::Outcome},
+            records::actor::Actor,
+        },
+        storage::cluster::lookup::bandwidth,
     },
     http::{App, Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };

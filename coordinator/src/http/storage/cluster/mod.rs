@@ -1,6 +1,6 @@
 //! The API for cluster status, coordinators, rebalancing and backups.
 
-pub(super) mod backup;
-pub(super) mod handlers;
+pub(in crate::http) mod backup;
+pub(in crate::http) mod handlers;
 mod placement;
-pub(super) mod routes;
+pub(crate) mod routes;

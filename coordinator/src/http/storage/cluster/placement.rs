@@ -2,8 +2,8 @@
 
 use crate::{
     core::{
-        command::{Actor, Command},
-        placement::population,
+        data::{commands::command::Command, records::actor::Actor},
+        storage::replicas::population,
     },
     http::{App, Shared, access::RequestActor, validate},
 };

@@ -2,15 +2,15 @@
 
 use super::{backup, handlers, placement};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         leader_forwarding::Forwarding,
         openapi::{
             common::{coordinator, dry_run, material},
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::Code;

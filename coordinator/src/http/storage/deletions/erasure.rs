@@ -2,11 +2,12 @@
 
 use crate::{
     core::{
-        annotations::records::AnnotationsToDelete,
-        command::{Actor, Command},
-        deletions::commands::DeletionCommand,
-        erasure::{receipt, scope::Scope},
-        state::reader::TableReader as _,
+        data::{
+            commands::{command::Command, deletions::DeletionCommand},
+            records::{actor::Actor, annotations::AnnotationsToDelete},
+            state::reader::TableReader as _,
+        },
+        safekeeping::erasure::{receipt, scope::Scope},
     },
     http::{App, Shared, access::RequestActor, list_problem, validate::bad_request},
 };

@@ -2,21 +2,26 @@
 
 use crate::{
     core::{
-        access::Subject,
-        command::{Actor, Command},
-        deletions::{
-            commands::{DeletionCommand, Way},
-            giving_way,
-            views::{self, Chosen, Portion},
+        answers::deletions::{self, Chosen, Portion},
+        data::{
+            commands::{
+                command::Command,
+                deletions::{DeletionCommand, Way},
+                outcome::Outcome,
+            },
+            records::{
+                actor::Actor,
+                materials::{MaterialRecord, Materials},
+                spaces::CaseOrSpace,
+            },
+            state::reader::TableReader as _,
         },
-        materials::records::{MaterialRecord, Materials},
-        outcome::Outcome,
-        spaces::records::CaseOrSpace,
-        state::reader::TableReader as _,
+        people::access::Subject,
+        storage::trash::giving_way,
     },
     http::{
-        App, Shared, access::RequestActor, audit::clinical_data::Reader, response_url_rewriting::json_for,
-        users::handlers::unexpected, validate::bad_request,
+        App, Shared, access::RequestActor, people::users::handlers::unexpected, response_url_rewriting::json_for,
+        safekeeping::audit::clinical_data::Reader, validate::bad_request,
     },
 };
 use axum::{
@@ -95,9 +100,9 @@ pub(super) async fn list(
 ) -> Result<axum::Json<Page<Deletion>>, Problem> {
     let space = wanted.space.map(|space| app.stored_space(&caller, &space)).transpose()?;
     let mut page =
-        app.read(|snapshot| views::list(snapshot.view, &subject, caller.name(), space.as_deref(), &query)).await?;
+        app.read(|snapshot| deletions::list(snapshot.view, &subject, caller.name(), space.as_deref(), &query)).await?;
     if let Some(patient) = wanted.patient {
-        page.items = app.read_state(|view| views::of_patient(view, page.items, &patient))?;
+        page.items = app.read_state(|view| deletions::of_patient(view, page.items, &patient))?;
     }
     Ok(axum::Json(page))
 }
@@ -127,7 +132,7 @@ pub(super) async fn restore(
     }
     app.group.linearize().await?;
     let Chosen { removed, hidden, overwriting, keyless, mut refused } =
-        app.read_state(|view| views::choose(view, &subject, materials))?;
+        app.read_state(|view| deletions::choose(view, &subject, materials))?;
     let wanted = removed.len();
     let mut step =
         app.step_through_deletion(by.clone(), DeletionCommand::Undo { case: None, materials: removed }).await?;
@@ -222,7 +227,7 @@ impl App {
         query: PageQuery,
         for_good: bool,
     ) -> Result<Portion, Problem> {
-        self.read(|snapshot| views::portion(snapshot.view, subject, Timestamp::now(), id, query, for_good)).await
+        self.read(|snapshot| deletions::portion(snapshot.view, subject, Timestamp::now(), id, query, for_good)).await
     }
 
     async fn step_through_deletion(
@@ -239,7 +244,7 @@ impl App {
     /// Prepares the removal of a space in small commands, because each blocks the coordinators.
     pub(in crate::http) async fn take_kept_files_out(&self, space: &str) -> Result<(), Problem> {
         let place = CaseOrSpace::Space(space.to_owned());
-        while self.read_state(|view| views::keeps_files_of(view, &place))? {
+        while self.read_state(|view| deletions::keeps_files_of(view, &place))? {
             let command = DeletionCommand::LeaveSpace { space: space.to_owned(), records: LEAVING_MAX };
             self.group.propose_by(None, Command::Deletion(command)).await?.into_result()?;
         }

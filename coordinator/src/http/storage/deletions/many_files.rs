@@ -3,17 +3,19 @@
 use super::handlers::way_of;
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        arrivals::views::successor,
-        command::{Actor, Command},
-        deletions::{
-            commands::{DeletionCommand, Way},
-            removing::may_enter_trash,
+        changes::removal::may_enter_trash,
+        compute::results::dependents::Dependents,
+        data::{
+            commands::{
+                command::Command,
+                deletions::{DeletionCommand, Way},
+                outcome::Outcome,
+            },
+            records::{actor::Actor, materials::Materials},
+            state::reader::TableReader as _,
         },
-        materials::records::Materials,
-        outcome::Outcome,
-        results::dependents::Dependents,
-        state::reader::TableReader as _,
+        laboratory::arrivals::lookup::successor,
+        people::access::{Action, Resource, Subject},
     },
     http::{App, Shared, access::RequestActor, compute, validate::bad_request},
 };

@@ -1,6 +1,6 @@
 //! Deletes files and cases, and lists, undoes and purges what the trash keeps.
 
 mod erasure;
-pub(super) mod handlers;
+pub(crate) mod handlers;
 mod many_files;
-pub(super) mod routes;
+pub(crate) mod routes;

@@ -1,19 +1,19 @@
 //! Original files and slide metadata.
 
 use super::{
-    image_routes::{SLIDE_ERRORS, selection},
+    image_routes::{self, SLIDE_ERRORS, selection},
     redirects, shape_routes,
 };
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::{count, material, text},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{
@@ -193,7 +193,7 @@ fn associated() -> Operation {
         .with([
             material(),
             Parameter::path("name", "`label`, `macro`, `thumbnail`, …", SchemaRef::Inline(name), "thumbnail"),
-            super::image_routes::colours(),
+            image_routes::colours(),
         ])
         .returns_bytes(200, "The image.", &["image/jpeg", "image/png"])
         .with_etag()

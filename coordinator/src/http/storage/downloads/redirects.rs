@@ -1,8 +1,11 @@
 //! Redirects requests for a material's data to a node that has it.
 
 use crate::{
-    core::{materials::records::Materials, sources::views::offline, state::reader::TableReader as _},
-    http::{App, Shared, relay::HOLDERS},
+    core::{
+        answers::sources::offline,
+        data::{records::materials::Materials, state::reader::TableReader as _},
+    },
+    http::{App, Shared, storage::relay::HOLDERS},
 };
 use axum::{
     extract::{OriginalUri, State},

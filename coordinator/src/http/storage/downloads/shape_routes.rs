@@ -2,14 +2,14 @@
 
 use super::redirects;
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::material,
             route_declaration::{Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{

@@ -2,7 +2,7 @@
 
 use super::registration::KnownNode;
 use crate::{
-    core::admission::{commands::AdmissionCommand, records::CredentialRecord},
+    core::data::{commands::admission::AdmissionCommand, records::admission::CredentialRecord},
     http::{App, Shared, validate},
 };
 use axum::extract::State;

@@ -8,14 +8,24 @@ use crate::{
         unreadable,
     },
     core::{
-        cluster::records::{Meta, awaits_review, bandwidth},
-        command::Command,
-        nodes::orders::{NodeOrders, lacks_assigned_upload, orders},
-        placement::room::assigned_bytes,
-        recovery::{commands::RecoveryCommand, descriptions, review},
-        retention::idle_expiry,
-        standby::records::is_standby,
-        state::reader::TableReader as _,
+        answers::orders::{NodeOrders, lacks_assigned_upload, orders},
+        data::{
+            commands::{command::Command, recovery::RecoveryCommand},
+            encoding::stored_records,
+            records::cluster::Meta,
+            state::reader::TableReader as _,
+        },
+        safekeeping::{
+            recovery::{descriptions, review},
+            retention::idle_expiry,
+        },
+        storage::{
+            cluster::{
+                lookup::{awaits_review, bandwidth},
+                role::is_standby,
+            },
+            placement::room::assigned_bytes,
+        },
     },
     http::{App, Shared},
 };
@@ -75,7 +85,7 @@ pub(in crate::http) async fn heartbeat(
         let NodeOrders { orders, holds_last_replica: keeps_last } = orders(&snapshot, &id)?;
         let is_reconciled = snapshot.observations.observation(&id).is_none_or(|seen| seen.inventory_reported);
         let differs = keeps_last || lacks_assigned_upload(snapshot.view, &id, snapshot.observations, Timestamp::now())?;
-        Ok::<_, crate::core::state::reader::StateError>((orders, is_reconciled && !differs))
+        Ok::<_, stored_records::StateError>((orders, is_reconciled && !differs))
     })?;
     let revoked =
         if app.auth.is_on() { app.read_state(|view| revoked_since(view, beat.revoked_version))? } else { None };

@@ -3,9 +3,8 @@
 use crate::{
     control::unreadable,
     core::{
-        command::Command,
-        recovery::commands::RecoveryCommand,
-        replicas::inventory::{reconcile_inventory, split},
+        data::commands::{command::Command, recovery::RecoveryCommand},
+        safekeeping::recovery::inventory::{reconcile_inventory, split},
     },
     http::{App, Shared, validate},
 };

@@ -6,9 +6,9 @@
 
 use crate::{
     control::node_calls::fetch_json,
-    core::{
-        admission::commands::AdmissionCommand,
-        command::{Actor, Command},
+    core::data::{
+        commands::{admission::AdmissionCommand, command::Command},
+        records::actor::Actor,
     },
     http::{App, Shared},
     join::{self, AUTHORITIES_PATH, JOIN_PATH, JoinGrant, JoinRequest, Wants},

@@ -2,9 +2,8 @@
 
 use crate::{
     core::{
-        access::{Action, Resource},
-        materials::records::Materials,
-        state::reader::TableReader as _,
+        data::{records::materials::Materials, state::reader::TableReader as _},
+        people::access::{Action, Resource},
     },
     http::Shared,
 };

@@ -1,25 +1,25 @@
 //! The API between servers, below `/internal/v1`.
 
-pub(super) mod admission;
-pub(super) mod heartbeats;
-pub(super) mod inventories;
-pub(super) mod join;
-pub(super) mod material_lookups;
-pub(super) mod node_credentials;
+pub(crate) mod admission;
+pub(crate) mod heartbeats;
+pub(crate) mod inventories;
+pub(crate) mod join;
+pub(crate) mod material_lookups;
+pub(crate) mod node_credentials;
 mod node_names;
-pub(super) mod raft;
-pub(super) mod registration;
-pub(super) mod registration_checks;
-pub(super) mod replica_reports;
-pub(super) mod run_reports;
+pub(crate) mod raft;
+pub(crate) mod registration;
+pub(in crate::http) mod registration_checks;
+pub(crate) mod replica_reports;
+pub(crate) mod run_reports;
 
-use super::{App, Shared};
 use crate::{
     control::unreadable,
-    core::{
-        nodes::records::{NodeRecord, Nodes},
+    core::data::{
+        records::nodes::{NodeRecord, Nodes},
         state::reader::TableReader as _,
     },
+    http::{App, Shared},
 };
 use axum::extract::State;
 use microtome_incoming_http::extract::Query;
@@ -31,14 +31,14 @@ use serde::Deserialize;
 const REASON_LEN_MAX: usize = 4 << 10;
 
 #[derive(Deserialize)]
-pub(super) struct HealthQuery {
+pub(in crate::http) struct HealthQuery {
     /// The last log entry that the leader has applied.
     #[serde(default)]
     applied: u64,
 }
 
 /// `GET /internal/v1/health`.
-pub(super) async fn health(State(app): Shared, Query(query): Query<HealthQuery>) -> axum::Json<HealthReport> {
+pub(crate) async fn health(State(app): Shared, Query(query): Query<HealthQuery>) -> axum::Json<HealthReport> {
     let report = app.alerts.own_health(&app.auth, &app.tls, query.applied).await;
     axum::Json(HealthReport { troubled_names: names::troubled(), ..report })
 }

@@ -2,10 +2,11 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        admission::records::NodeCredentials,
-        materials::records::Materials,
-        runs::records::Runs,
+        data::{
+            records::{admission::NodeCredentials, materials::Materials, runs::Runs},
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
     http::{App, Shared, access::forbidden, validate},
 };
@@ -15,7 +16,6 @@ use axum::{
     middleware::Next,
     response::Response,
 };
-use microtome_core::state::reader::TableReader as _;
 use microtome_incoming_http::{
     auth::Caller,
     extract::{Json, Path},

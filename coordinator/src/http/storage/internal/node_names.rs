@@ -1,6 +1,6 @@
 //! The further names in a node's certificate. The node's own word is not enough, or it could pose as another server.
 
-use crate::{core::nodes::records::NodeRecord, http::App};
+use crate::{config, core::data::records::nodes::NodeRecord, http::App};
 use microtome_incoming_http::tls::host_of;
 use microtome_proto::proxy::PUBLIC_URL_LABEL;
 use std::time::Duration;
@@ -14,7 +14,7 @@ impl App {
         let host = host_of(&node.url).unwrap_or_default();
         let mut names = self.config.certificate_names.of_nodes.get(&host).cloned().unwrap_or_default();
         if let Some(public) = node.labels.get(PUBLIC_URL_LABEL)
-            && crate::config::is_base_url(public)
+            && config::is_base_url(public)
             && !self.names_other_machine(public, &node.url)
             && tokio::time::timeout(PROBE_TIMEOUT, self.finds_node_at(public, key_hash)).await == Ok(true)
         {

@@ -2,21 +2,17 @@
 
 use crate::{
     control::{cluster, unreadable},
-    core::{
-        admission::{
-            commands::AdmissionCommand,
-            records::{CredentialRecord, NodeCredentials},
+    core::data::{
+        commands::{admission::AdmissionCommand, command::Command, nodes::NodeRegistration},
+        records::{
+            admission::{CredentialRecord, NodeCredentials},
+            nodes::{Instances, NodeRecord, Nodes},
         },
-        command::Command,
-        nodes::{
-            commands::NodeRegistration,
-            records::{Instances, NodeRecord, Nodes},
-        },
+        state::reader::TableReader as _,
     },
     http::{App, Shared, validate},
 };
 use axum::extract::State;
-use microtome_core::state::reader::TableReader as _;
 use microtome_incoming_http::extract::Json;
 use microtome_proto::{
     ClusterId, Code, NodeId, Problem, Timestamp,

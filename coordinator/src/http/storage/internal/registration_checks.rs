@@ -5,10 +5,13 @@
 //! the node. After a normal restart, the old address is either vacant or served by the new process.
 
 use crate::{
-    core::{
-        nodes::records::{Instances, Nodes},
-        replicas::records::ReplicasByNode,
-        state::{key_encoding, reader::TableReader as _},
+    core::data::{
+        encoding::key_encoding,
+        records::{
+            materials::replicas::ReplicasByNode,
+            nodes::{Instances, Nodes},
+        },
+        state::reader::TableReader as _,
     },
     http::App,
 };

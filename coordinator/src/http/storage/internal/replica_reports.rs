@@ -3,10 +3,12 @@
 use super::truncate_reason;
 use crate::{
     core::{
-        command::Command,
-        materials::records::Materials,
-        retention::{commands::RetentionCommand, idle_expiry},
-        state::reader::TableReader as _,
+        data::{
+            commands::{command::Command, retention::RetentionCommand},
+            records::materials::Materials,
+            state::reader::TableReader as _,
+        },
+        safekeeping::retention::idle_expiry,
     },
     http::{App, Shared, validate},
 };

@@ -3,13 +3,15 @@
 use super::truncate_reason;
 use crate::{
     core::{
-        access::Subject,
-        command::Command,
-        pipelines::{commands::PipelineCommand, parameter_schema},
-        runs::{lost_rights::stop_reason, records::Runs},
-        state::reader::TableReader as _,
+        compute::{pipelines::parameter_schema, runs::lost_rights::stop_reason},
+        data::{
+            commands::{command::Command, pipelines::PipelineCommand},
+            records::runs::Runs,
+            state::reader::TableReader as _,
+        },
+        people::access::Subject,
     },
-    http::{App, Shared, runs::handlers::check_sized, validate},
+    http::{App, Shared, compute::runs::handlers::check_sized, validate},
 };
 use axum::{Extension, extract::State, http::StatusCode};
 use microtome_incoming_http::extract::{Json, Path};

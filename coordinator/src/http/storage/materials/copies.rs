@@ -2,19 +2,18 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        arrivals::commands::ArrivalCommand,
-        command::Command,
+        data::commands::{arrivals::ArrivalCommand, command::Command},
+        people::access::{Action, Resource, Subject},
     },
     http::{
         Shared,
         access::{RequestActor, Requires},
-        audit::clinical_data::{Gives, Reader},
         openapi::{
             common::material,
             route_declaration::{Operation, Parameter},
         },
         response_url_rewriting::json_for,
+        safekeeping::audit::clinical_data::{Gives, Reader},
         validate,
     },
 };

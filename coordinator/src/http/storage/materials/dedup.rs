@@ -3,20 +3,18 @@
 use super::handlers::UploadDetails;
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        arrivals::commands::ArrivalCommand,
-        arrivals::{records::Address, repeats::Delivery, views::original_id},
-        command::Command,
-        materials::{
-            dedup::{DedupQuery, find_duplicate},
-            records::{MaterialRecord, Materials},
-            spec::MaterialSpec,
+        answers::duplicates::{DedupQuery, find_duplicate},
+        data::{
+            commands::{arrivals::ArrivalCommand, command::Command},
+            encoding::stored_records::StateError,
+            records::materials::{Found, MaterialRecord, Materials, arrival::Address, spec::MaterialSpec},
+            state::reader::{StateReader, TableReader as _},
         },
-        retention::place_periods::fill_in,
-        shares::file_tree::Found,
-        state::reader::{StateError, StateReader, TableReader as _},
+        laboratory::arrivals::{lookup::original_id, repeats::Delivery},
+        people::access::{Action, Resource, Subject},
+        safekeeping::retention::place_periods::fill_in,
     },
-    http::{App, spaces::unicode::nfc, validate},
+    http::{App, storage::spaces::unicode::nfc, validate},
 };
 use microtome_proto::{
     MaterialId, Problem, Timestamp,

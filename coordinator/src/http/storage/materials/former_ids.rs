@@ -1,7 +1,7 @@
 //! Keeps the ids of repeats and of predecessors working.
 
 use crate::{
-    core::arrivals::views::{original_id, successor},
+    core::laboratory::arrivals::lookup::{original_id, successor},
     http::{App, Shared},
 };
 use axum::{

@@ -4,26 +4,34 @@ use super::{idempotency_locks::KeyLock, storage_options};
 use crate::{
     control::{ConcatenationRequest, CreatedMaterial, NewMaterial},
     core::{
-        access::{Action, Subject},
-        arrivals::views::original_id,
-        command::{Actor, Command},
-        materials::{
-            lineage::{Lineage, Via},
-            records::Materials,
-            spec::MaterialSpec,
+        answers::standing::Standing,
+        compute::selection::{Among, Selector, filter::Filter},
+        data::{
+            commands::{command::Command, edited::Edited, retention::RetentionCommand},
+            records::{
+                actor::Actor,
+                materials::{
+                    Materials,
+                    lineage::{Lineage, Via},
+                    spec::MaterialSpec,
+                },
+                space_files::FilesByKey,
+            },
+            state::reader::TableReader as _,
         },
-        placement::node_preference::NodePreference,
-        retention::commands::RetentionCommand,
-        second_copies::standing::Standing,
-        selection::{Among, Selector, filter::Filter},
-        spaces::records::FilesByKey,
-        state::reader::TableReader as _,
-        versions::Edited,
+        laboratory::arrivals::lookup::original_id,
+        people::access::{Action, Subject},
+        storage::placement::node_preference::NodePreference,
     },
-    http::joint_changes::{Seen, Versioned},
     http::{
-        App, Shared, access::RequestActor, audit::clinical_data::Reader, list_problem,
-        response_url_rewriting::json_for, uploads::tickets::uses_address, validate,
+        App, Shared,
+        access::RequestActor,
+        joint_changes::{Seen, Versioned},
+        list_problem,
+        response_url_rewriting::json_for,
+        safekeeping::audit::clinical_data::Reader,
+        storage::uploads::tickets::uses_address,
+        validate,
     },
 };
 use axum::{

@@ -1,10 +1,10 @@
 //! The API for materials.
 
 mod copies;
-pub(super) mod dedup;
-pub(super) mod former_ids;
-pub(super) mod handlers;
-pub(super) mod idempotency_locks;
+pub(in crate::http) mod dedup;
+pub(crate) mod former_ids;
+pub(crate) mod handlers;
+pub(crate) mod idempotency_locks;
 mod move_and_trash;
-pub(super) mod routes;
-pub(super) mod storage_options;
+pub(crate) mod routes;
+pub(in crate::http) mod storage_options;

@@ -2,17 +2,18 @@
 
 use crate::{
     core::{
-        access::{Action, Place, Resource, Subject},
-        command::Command,
-        materials::records::Materials,
-        results::dependents::Dependents,
-        state::reader::TableReader as _,
-        versions::Edited,
+        compute::results::dependents::Dependents,
+        data::{
+            commands::{command::Command, edited::Edited},
+            records::{materials::Materials, place::Place},
+            state::reader::TableReader as _,
+        },
+        people::access::{Action, Resource, Subject},
     },
-    http::joint_changes::Seen,
     http::{
         Shared,
         access::{RequestActor, forbidden},
+        joint_changes::Seen,
         response_url_rewriting::json_for,
     },
 };

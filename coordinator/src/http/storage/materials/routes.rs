@@ -2,16 +2,19 @@
 
 use super::{copies, handlers, move_and_trash};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        accounts::tokens,
-        audit::clinical_data::Gives,
-        deletions::{handlers::delete_material, routes::deletion_header},
         openapi::{
             common::{conditions, idempotency_key, location, material, next, page},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Link, Operation, Parameter},
+        },
+        people::accounts::tokens,
+        safekeeping::audit::clinical_data::Gives,
+        storage::{
+            deletions::{handlers::delete_material, routes::deletion_header},
+            spaces,
         },
     },
 };
@@ -44,7 +47,7 @@ fn list() -> Operation {
         .handler(Requires::Cluster(Action::See), Gives::Recorded, handlers::list)
         .text("Only includes materials that the caller may read.")
         .with([
-            crate::http::spaces::routes::in_space("Filters by space."),
+            spaces::routes::in_space("Filters by space."),
             Parameter::query(
                 "where",
                 "Filters by metadata, e.g. `batch=2412`. If repeated, all conditions must match.",

@@ -2,17 +2,18 @@
 
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        arrivals::views::slide_with_part,
-        materials::records::Materials,
-        old_data::copied_periods::copy_until_upgraded,
-        runs::records::Runs,
-        state::reader::TableReader as _,
+        changes::old_data::copied_periods::copy_until_upgraded,
+        data::{
+            records::{materials::Materials, runs::Runs},
+            state::reader::TableReader as _,
+        },
+        laboratory::{arrivals::lookup::slide_with_part, attributes::entries},
+        people::access::{Action, Resource, Subject},
     },
     http::{
         App,
         access::forbidden,
-        spaces::{preconditions::condition, put_file::name_of},
+        storage::spaces::{preconditions::condition, put_file::name_of},
         validate::{bad_request, file_key, lifetime},
     },
 };
@@ -160,8 +161,8 @@ fn with_sender(
 
 /// Limits metadata, which is stored in every material's record.
 fn check_metadata(metadata: &BTreeMap<String, String>) -> Result<(), Problem> {
-    crate::core::attributes::entries::check_size(metadata).map_err(bad_request)?;
-    crate::core::attributes::entries::check_values(metadata).map_err(bad_request)?;
+    entries::check_size(metadata).map_err(bad_request)?;
+    entries::check_values(metadata).map_err(bad_request)?;
     let names = metadata.keys().try_for_each(|name| microtome_proto::attributes::check_name(name));
     names.map_err(|reason| bad_request(format!("in the metadata, {reason}")))
 }

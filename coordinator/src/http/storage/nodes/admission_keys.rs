@@ -2,30 +2,30 @@
 
 use crate::{
     core::{
-        access::Action,
-        admission::{
-            commands::AdmissionCommand,
-            records::AdmissionKeys,
-            views::{is_older, key_refusal, usable_keys},
+        data::{
+            commands::{admission::AdmissionCommand, command::Command},
+            records::{actor::Actor, admission::AdmissionKeys, cluster::Meta},
+            state::reader::TableReader as _,
         },
-        cluster::records::Meta,
-        command::{Actor, Command},
+        people::{
+            access::Action,
+            admission::holders::{is_older, key_refusal, usable_keys},
+        },
     },
     http::{
         App, Shared,
         access::{RequestActor, Requires, forbidden},
-        audit::clinical_data::Gives,
-        internal::join::authorities,
         openapi::{
             handler_types::SchemaRef,
             route_declaration::{Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
+        storage::internal::join::authorities,
         validate,
     },
     join::{InvalidJoinToken, JoinToken, LIFETIME_S},
 };
 use axum::{Extension, extract::State, http::StatusCode};
-use microtome_core::state::reader::TableReader as _;
 use microtome_incoming_http::{
     auth::{Caller, time_of},
     extract::{Json, Path},

@@ -1,7 +1,7 @@
 //! `/v1/nodes`.
 
 use crate::{
-    core::{admission::views::removal_warnings, nodes, placement},
+    core::{answers::node_operations, people::admission::holders::removal_warnings, storage::placement},
     http::{Shared, access::RequestActor, response_url_rewriting::json_for, validate},
 };
 use axum::extract::State;
@@ -46,7 +46,7 @@ pub(crate) async fn operate(
         app.alerts.collect_health().await?;
     }
     let node = id.clone();
-    let preview = app.scan(move |snapshot| nodes::operations::preview(&snapshot, &node, operation, options)).await?;
+    let preview = app.scan(move |snapshot| node_operations::preview(&snapshot, &node, operation, options)).await?;
     let (mut report, mut rejection) = preview.ok_or_else(|| no_node(&id))?;
     if operation == Operation::Remove
         && let Some(names) = app.control.name_unknown(&id).await?
@@ -71,7 +71,7 @@ pub(crate) async fn operate(
         return Err(rejection);
     }
     if report.changes {
-        app.group.propose_by(by, nodes::operations::command(&id, operation, options)).await?.into_result()?;
+        app.group.propose_by(by, node_operations::command(&id, operation, options)).await?.into_result()?;
         tracing::info!(node = %id, name = report.name, %operation, force = options.force, "node operation applied");
     }
     if operation == Operation::Remove {

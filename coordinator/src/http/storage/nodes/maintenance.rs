@@ -2,14 +2,17 @@
 
 use crate::{
     core::{
-        command::{Actor, Command},
-        nodes::records::{NodeRecord, Nodes},
-        replicas::records::IncomingReplicas,
-        state::{
-            key_encoding,
-            reader::{StateError, StateReader, TableReader as _},
+        data::{
+            commands::command::Command,
+            encoding::{key_encoding, stored_records::StateError},
+            records::{
+                actor::Actor,
+                materials::replicas::IncomingReplicas,
+                nodes::{NodeRecord, Nodes},
+            },
+            state::reader::{StateReader, TableReader as _},
         },
-        survival::{Survival, stopping::DangerKind},
+        storage::survival::{Survival, stopping::DangerKind},
     },
     http::{App, Shared, access::RequestActor, validate},
 };

@@ -1,6 +1,6 @@
 //! The API for storage nodes.
 
 mod admission_keys;
-pub(super) mod handlers;
-pub(super) mod maintenance;
-pub(super) mod routes;
+pub(in crate::http) mod handlers;
+pub(in crate::http) mod maintenance;
+pub(crate) mod routes;

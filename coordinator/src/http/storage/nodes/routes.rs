@@ -1,16 +1,16 @@
 //! `/v1/nodes`.
 
-use super::{handlers, maintenance};
+use super::{admission_keys, handlers, maintenance};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
         openapi::{
             common::{dry_run, next, node, page},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
     },
 };
 use microtome_proto::{Code, limits::MATERIAL_SIZE_MAX, node_operation::Operation as NodeOperation};
@@ -76,9 +76,9 @@ pub(crate) fn api_tag() -> ApiTag {
             )
             .text("Rejected if data would be lost, unless `force` is set.")
             .with([Parameter::query("force", "Removes the node even if data is lost.", force())]),
-            super::admission_keys::list_route(),
-            super::admission_keys::create_route(),
-            super::admission_keys::end_route(),
+            admission_keys::list_route(),
+            admission_keys::create_route(),
+            admission_keys::end_route(),
         ],
     }
 }

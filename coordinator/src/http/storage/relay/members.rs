@@ -1,7 +1,7 @@
 //! Tells the cluster's nodes from whatever else a client or a node may name.
 
 use crate::{
-    core::{nodes::records::Nodes, state::reader::TableReader as _},
+    core::data::{records::nodes::Nodes, state::reader::TableReader as _},
     http::{App, Shared},
 };
 use axum::{extract::State, http::StatusCode};

@@ -5,21 +5,21 @@
 //! serves IIIF's `info.json`, which would otherwise tie a viewer to one node, and the clients that
 //! [cannot be redirected](cannot_be_redirected).
 
-mod client;
+pub(crate) mod client;
 mod connections;
 mod delivery;
-mod entry;
-mod locations;
-mod members;
+pub(crate) mod entry;
+pub(crate) mod locations;
+pub(crate) mod members;
 mod receivers;
 mod resumption;
 
-pub(super) use client::OriginalClient;
-pub(super) use entry::middleware;
-pub(super) use locations::HOLDERS;
-pub(super) use members::check_mark;
+pub(in crate::http) use client::OriginalClient;
+pub(in crate::http) use entry::middleware;
+pub(in crate::http) use locations::HOLDERS;
+pub(in crate::http) use members::check_mark;
 
-use super::App;
+use crate::http::App;
 use axum::{
     extract::{OriginalUri, Request},
     http::{HeaderValue, Method, Uri},
@@ -42,7 +42,7 @@ use microtome_proto::{
 use std::sync::Arc;
 
 /// What the relay keeps between requests.
-pub(super) struct Relay {
+pub(crate) struct Relay {
     connections: Connections,
     origins: AllowedOrigins,
     locations: locations::Locations,
@@ -51,7 +51,7 @@ pub(super) struct Relay {
 }
 
 impl Relay {
-    pub(super) fn new(tls: &Tls, settings: &proxy::Settings) -> Result<Self, TlsError> {
+    pub(in crate::http) fn new(tls: &Tls, settings: &proxy::Settings) -> Result<Self, TlsError> {
         Ok(Self {
             connections: Connections::new(tls, Peer::Server)?,
             origins: AllowedOrigins::new(&settings.allowed_origins),

@@ -2,7 +2,10 @@
 
 use super::{connections::NodeCall, delivery::no_node};
 use crate::{
-    core::{admission::records::NodeCredentials, nodes::records::Nodes, state::reader::TableReader as _},
+    core::data::{
+        records::{admission::NodeCredentials, nodes::Nodes},
+        state::reader::TableReader as _,
+    },
     http::App,
 };
 use axum::{

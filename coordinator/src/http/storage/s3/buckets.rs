@@ -3,13 +3,14 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
-        access::Action,
-        command::{Actor, Command},
-        shares::views::ValidShare,
-        spaces::commands::SpaceCommand,
+        data::{
+            commands::{command::Command, spaces::SpaceCommand},
+            records::actor::Actor,
+        },
+        laboratory::shares::validity::ValidShare,
+        people::access::Action,
     },
-    http::App,
-    http::joint_changes::Seen,
+    http::{App, joint_changes::Seen},
 };
 use microtome_proto::{
     Code,

@@ -2,9 +2,8 @@
 
 use super::{Bucket, S3Result, objects::ListedRange};
 use crate::{
-    core::{
-        s3::{commands::S3Command, records::FolderMarkers},
-        state::{key_encoding, reader::TableReader as _},
+    core::data::{
+        commands::s3::S3Command, encoding::key_encoding, records::s3::FolderMarkers, state::reader::TableReader as _,
     },
     http::validate,
 };

@@ -2,12 +2,13 @@
 
 use super::{Bucket, S3Result, objects::ListedRange};
 use crate::core::{
-    arrivals::{commands::ArrivalCommand, views::departed},
-    command::Command,
-    materials::{lineage::Via, records::MaterialRecord},
-    shares::file_tree::Found,
-    state::reader::StateError,
-    view_context::ClusterSnapshot,
+    data::{
+        commands::{arrivals::ArrivalCommand, command::Command},
+        encoding::stored_records::StateError,
+        records::materials::{Found, MaterialRecord, lineage::Via},
+    },
+    laboratory::arrivals::lookup::departed,
+    storage::nodes::snapshot::ClusterSnapshot,
 };
 use microtome_proto::{Problem, internal::S3Listing, share::S3Access};
 

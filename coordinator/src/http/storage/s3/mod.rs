@@ -8,13 +8,13 @@ mod node_proofs;
 mod objects;
 mod slide_parts;
 
-use super::{App, Shared};
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        command::Actor,
-        shares::views::ValidShare,
+        data::records::actor::Actor,
+        laboratory::shares::validity::ValidShare,
+        people::access::{Action, Resource, Subject},
     },
+    http::{App, Shared},
     raft::RaftUnavailable,
 };
 use axum::{Extension, extract::State};
@@ -63,7 +63,7 @@ struct Bucket<'a> {
 }
 
 /// `POST /internal/v1/s3`.
-pub(super) async fn execute(
+pub(crate) async fn execute(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     extract::Json(call): extract::Json<S3Call>,
@@ -72,7 +72,7 @@ pub(super) async fn execute(
 }
 
 /// `POST /internal/v1/s3/combined`.
-pub(super) async fn execute_combined(
+pub(crate) async fn execute_combined(
     State(app): Shared,
     Extension(subject): Extension<Subject>,
     extract::Json(CombinedCalls { calls }): extract::Json<CombinedCalls<S3Call>>,

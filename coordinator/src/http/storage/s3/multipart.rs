@@ -2,18 +2,21 @@
 
 use super::{Bucket, S3Result};
 use crate::{
-    core::{
-        command::Command,
-        deletions::commands::{DeletionCommand, Way},
-        materials::records::Materials,
-        nodes::records::{NodeRecord, Nodes},
-        s3::{
-            commands::S3Command,
-            records::{MultipartParts, MultipartRecord, MultipartUploads, part_key_prefix},
+    core::data::{
+        commands::{
+            command::Command,
+            deletions::{DeletionCommand, Way},
+            s3::S3Command,
         },
-        state::{key_encoding, reader::TableReader as _},
+        encoding::key_encoding,
+        records::{
+            materials::Materials,
+            nodes::{NodeRecord, Nodes},
+            s3::{MultipartParts, MultipartRecord, MultipartUploads, part_key_prefix},
+        },
+        state::reader::TableReader as _,
     },
-    http::materials::handlers::UploadDetails,
+    http::storage::materials::handlers::UploadDetails,
 };
 use axum::http::{HeaderMap, HeaderName, HeaderValue};
 use microtome_proto::{

@@ -2,14 +2,16 @@
 
 use crate::{
     core::{
-        admission::{commands::AdmissionCommand, records::SeenKeyPairs},
-        command::Command,
-        shares::views::ValidShare,
+        data::{
+            commands::{admission::AdmissionCommand, command::Command},
+            records::admission::SeenKeyPairs,
+            state::reader::TableReader as _,
+        },
+        laboratory::shares::validity::ValidShare,
     },
     http::{App, access::forbidden},
 };
 use axum::http::{Extensions, HeaderMap, Method, Request, Uri, header};
-use microtome_core::state::reader::TableReader as _;
 use microtome_proto::{
     NodeId, Problem, Timestamp,
     internal::{

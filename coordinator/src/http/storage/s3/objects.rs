@@ -3,22 +3,27 @@
 use super::{Bucket, S3Result};
 use crate::{
     core::{
-        audit::reads::place_of,
-        command::{Actor, Command},
-        materials::{
-            lineage::{Lineage, Via},
-            records::{MaterialRecord, Materials},
+        answers::standing::Standing,
+        data::{
+            commands::{command::Command, s3::S3Command},
+            records::{
+                actor::Actor,
+                materials::{
+                    Found, MaterialRecord, Materials,
+                    lineage::{Lineage, Via},
+                },
+            },
+            state::reader::TableReader as _,
         },
-        s3::commands::S3Command,
-        second_copies::standing::Standing,
-        shares::file_tree::Found,
-        state::reader::TableReader as _,
+        safekeeping::audit::reads::place_of,
     },
     http::{
-        audit::clinical_data::READ_ATTRIBUTES,
-        materials::handlers::UploadDetails,
-        spaces::{put_file::name_of, unicode::nfc},
-        uploads::handlers::upload_url,
+        safekeeping::audit::clinical_data::READ_ATTRIBUTES,
+        storage::{
+            materials::handlers::UploadDetails,
+            spaces::{put_file::name_of, unicode::nfc},
+            uploads::handlers::upload_url,
+        },
     },
 };
 use axum::http::HeaderMap;

@@ -1,7 +1,10 @@
 //! Serves the files of a slide under their own paths. The slide itself is one object, and a node knows what is in it.
 
-use super::{Bucket, S3Result, objects::ListedRange};
-use crate::{control::node_calls::fetch_json, core::shares::file_tree::Found};
+use super::{
+    Bucket, S3Result,
+    objects::{self, ListedRange},
+};
+use crate::{control::node_calls::fetch_json, core::data::records::materials::Found};
 use microtome_proto::{
     MaterialId, Problem,
     arrival::{own_path, part_paths},
@@ -69,7 +72,7 @@ impl Bucket<'_> {
     fn part(&self, key: String, slide: &Found, bytes: &Range<u64>) -> Result<S3Object, Problem> {
         let mut object = self.object(key, slide)?;
         let hash = blake3::hash(format!("{} {}", object.shared.etag, bytes.start).as_bytes());
-        object.etag = super::objects::etag(None, &hash.to_hex());
+        object.etag = objects::etag(None, &hash.to_hex());
         object.size = bytes.end - bytes.start;
         object.checksum = None;
         object.file.media_type = None;

@@ -3,20 +3,23 @@
 use super::routes::space;
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        arrivals::{commands::ArrivalCommand, records::Address, repeats::Delivery},
-        command::Command,
+        data::{
+            commands::{arrivals::ArrivalCommand, command::Command},
+            records::materials::arrival::Address,
+        },
+        laboratory::arrivals::repeats::Delivery,
+        people::access::{Action, Resource, Subject},
     },
     http::{
         Shared,
         access::{RequestActor, Requires},
-        audit::clinical_data::Gives,
         list_problem,
         openapi::{
             common::page,
             handler_types::SchemaRef,
             route_declaration::{Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
         validate,
     },
 };

@@ -3,12 +3,12 @@
 use super::preconditions::condition;
 use crate::{
     core::{
-        access::{Action, Resource, Subject},
-        arrivals::views::slide_with_part,
-        command::{Actor, Command},
-        materials::records::MaterialRecord,
-        outcome::Outcome,
-        spaces::commands::SpaceCommand,
+        data::{
+            commands::{command::Command, outcome::Outcome, spaces::SpaceCommand},
+            records::{actor::Actor, materials::MaterialRecord},
+        },
+        laboratory::arrivals::lookup::slide_with_part,
+        people::access::{Action, Resource, Subject},
     },
     http::{App, Shared, access::RequestActor},
 };

@@ -4,22 +4,23 @@ use super::migrated_url_redirects;
 use crate::{
     control::notifications::{job_of, space_recipient, space_webhook},
     core::{
-        access::{Action, Resource, Subject},
-        command::{Actor, Command},
-        notifications::NotificationSubject,
-        pipelines::commands::PipelineCommand,
-        spaces::{
-            commands::SpaceCommand,
-            records::{FilesByKey, Spaces},
-            webhooks::apply::WebhookStep,
+        data::{
+            commands::{
+                command::Command,
+                edited::Edited,
+                pipelines::PipelineCommand,
+                spaces::{SpaceCommand, WebhookStep},
+            },
+            encoding::key_encoding,
+            records::{actor::Actor, notifications::NotificationSubject, space_files::FilesByKey, spaces::Spaces},
+            state::reader::TableReader as _,
         },
-        state::{key_encoding, reader::TableReader as _},
-        versions::Edited,
+        people::access::{Action, Resource, Subject},
     },
-    http::joint_changes::{Seen, Versioned},
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
+        joint_changes::{Seen, Versioned},
         repeatable_request::RepeatableRequest,
         validate,
     },

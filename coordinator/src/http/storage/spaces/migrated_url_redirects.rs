@@ -1,7 +1,7 @@
 //! Redirects the URLs that files had in a previous system to their space, so that existing links keep working.
 
 use crate::{
-    core::{spaces::records::FormerAddresses, state::reader::TableReader as _},
+    core::data::{records::spaces::FormerAddresses, state::reader::TableReader as _},
     http::{App, validate::bad_request},
 };
 use axum::{

@@ -1,11 +1,11 @@
 //! The API for spaces and their files.
 
 mod arrivals;
-pub(super) mod files;
-pub(super) mod handlers;
-pub(super) mod list_files;
-pub(super) mod migrated_url_redirects;
-pub(super) mod preconditions;
-pub(super) mod put_file;
-pub(super) mod routes;
-pub(super) mod unicode;
+pub(in crate::http) mod files;
+pub(in crate::http) mod handlers;
+pub(in crate::http) mod list_files;
+pub(crate) mod migrated_url_redirects;
+pub(crate) mod preconditions;
+pub(crate) mod put_file;
+pub(crate) mod routes;
+pub(crate) mod unicode;

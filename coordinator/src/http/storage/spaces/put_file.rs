@@ -8,9 +8,11 @@ use crate::http::{
     App, Shared,
     access::{RequestActor, forbidden},
     leader_forwarding::was_forwarded,
-    materials::handlers::UploadDetails,
     openapi::{handler_types::SchemaRef, route_declaration::Parameter},
-    uploads::{handlers::upload_url, proxy::ProxiedUpload},
+    storage::{
+        materials::handlers::UploadDetails,
+        uploads::{handlers::upload_url, proxy::ProxiedUpload},
+    },
     validate::{bad_request, digits},
 };
 use axum::{

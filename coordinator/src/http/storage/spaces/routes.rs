@@ -1,19 +1,21 @@
 //! `/v1/spaces`, and the files that they serve under keys.
 
-use super::{arrivals, files, handlers, put_file, put_file::time_to_live};
+use super::{
+    arrivals, files, handlers,
+    put_file::{self, time_to_live},
+};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
-        downloads::file_routes::download,
         leader_forwarding::Forwarding,
         openapi::{
             common::{conditions, idempotency_key, next, page, population, text},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Link, Operation, Parameter},
         },
-        uploads::routes::copies,
+        safekeeping::audit::clinical_data::Gives,
+        storage::{downloads::file_routes::download, uploads::routes::copies},
     },
 };
 use microtome_proto::{

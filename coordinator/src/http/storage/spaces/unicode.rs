@@ -4,9 +4,13 @@
 //! New names are stored in NFC, and existing names are found in either form.
 
 use crate::{
-    core::{
-        spaces::records::{FilesByKey, SpaceTotals, Spaces},
-        state::reader::{StateError, StateReader, TableReader as _},
+    core::data::{
+        encoding::stored_records::StateError,
+        records::{
+            space_files::{FilesByKey, SpaceTotals},
+            spaces::Spaces,
+        },
+        state::reader::{StateReader, TableReader as _},
     },
     http::App,
 };

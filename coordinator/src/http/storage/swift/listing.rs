@@ -1,7 +1,7 @@
 //! Swift's lists of containers and objects.
 
 use super::{SwiftRequest, space_path};
-use crate::{core::spaces::views::files_cursor_after, http::spaces::unicode::nfc};
+use crate::{core::answers::spaces::files_cursor_after, http::storage::spaces::unicode::nfc};
 use axum::{
     Json,
     http::StatusCode,

@@ -8,8 +8,7 @@ mod checksum;
 mod listing;
 mod objects;
 
-use super::validate::bad_request;
-use crate::raft::RaftGroup;
+use crate::{http::validate::bad_request, raft::RaftGroup};
 use axum::{
     Router,
     body::Body,
@@ -48,7 +47,7 @@ struct SwiftState {
     group: Arc<RaftGroup>,
 }
 
-pub(super) fn routes(native_api: Router, group: Arc<RaftGroup>) -> Router {
+pub(crate) fn routes(native_api: Router, group: Arc<RaftGroup>) -> Router {
     Router::new()
         .route("/swift/v1", get(listing::containers))
         .route("/swift/v1/{container}", get(listing::objects).put(listing::ensure_container))

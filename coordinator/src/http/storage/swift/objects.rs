@@ -1,8 +1,10 @@
 //! Reading, writing and deleting Swift objects.
 
 use super::{SwiftRequest, SwiftState, checksum::Md5Check, select_headers, space_path};
-use crate::http::relay::OriginalClient;
-use crate::http::validate::{bad_request, digits};
+use crate::http::{
+    storage::relay::OriginalClient,
+    validate::{bad_request, digits},
+};
 use axum::{
     body::Body,
     extract::State,

@@ -9,7 +9,7 @@ use crate::http::{
     App, Shared,
     access::RequestActor,
     leader_forwarding,
-    materials::handlers::UploadDetails,
+    storage::materials::handlers::UploadDetails,
     validate::{bad_request, digits},
 };
 use axum::{

@@ -1,8 +1,8 @@
 //! The tus upload protocol.
 
-pub(super) mod handlers;
-pub(super) mod metadata;
+pub(crate) mod handlers;
+pub(in crate::http) mod metadata;
 mod moves;
-pub(super) mod proxy;
-pub(super) mod routes;
-pub(super) mod tickets;
+pub(crate) mod proxy;
+pub(crate) mod routes;
+pub(crate) mod tickets;

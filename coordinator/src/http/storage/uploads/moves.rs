@@ -4,10 +4,9 @@ use super::handlers::upload_url;
 use crate::{
     control::upload_moves::UploadPlace,
     core::{
-        access::{Action, Subject},
-        materials::records::Materials,
-        placement::node_preference::NodePreference,
-        state::reader::TableReader as _,
+        data::{records::materials::Materials, state::reader::TableReader as _},
+        people::access::{Action, Subject},
+        storage::placement::node_preference::NodePreference,
     },
     http::{Shared, access::forbidden, validate::bad_request},
 };

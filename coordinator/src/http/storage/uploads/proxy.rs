@@ -3,7 +3,7 @@
 //! If the body breaks off, the upload is deleted, because it can never complete. It is kept if only the response was
 //! lost.
 
-use crate::http::App;
+use crate::{http::App, raft};
 use axum::http::{HeaderMap, HeaderName, HeaderValue, Method, header};
 use bytes::Bytes;
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _};
@@ -159,7 +159,7 @@ impl App {
     }
 
     async fn ask_leader_until_stored(&self, id: &MaterialId) -> Result<Located, Problem> {
-        let crate::raft::Leader::Other(_, url) = self.group.leader() else { return self.located_when_stored(id).await };
+        let raft::Leader::Other(_, url) = self.group.leader() else { return self.located_when_stored(id).await };
         let peers = self.group.peers();
         let request =
             peers.call_coordinator(Method::GET, &format!("{url}/internal/v1/materials/{id}?until_stored=true"));

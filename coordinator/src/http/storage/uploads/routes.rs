@@ -1,18 +1,18 @@
 //! `/v1/uploads`: tus 1.0.0.
 
-use super::{handlers, moves};
+use super::{handlers, metadata, moves};
 use crate::{
-    core::access::Action,
+    core::people::access::Action,
     http::{
         access::Requires,
-        audit::clinical_data::Gives,
-        downloads::redirects,
         leader_forwarding::Forwarding,
         openapi::{
             common::{conditions, count, idempotency_key, location, material, text},
             handler_types::SchemaRef,
             route_declaration::{ApiTag, Operation, Parameter},
         },
+        safekeeping::audit::clinical_data::Gives,
+        storage::downloads::redirects,
     },
 };
 use microtome_proto::{Code, tus};
@@ -121,7 +121,7 @@ fn create(path: &'static str, id: &'static str, summary: &'static str) -> Operat
                 "1 if the size is sent later.",
                 SchemaRef::Inline(json!({ "type": "string", "const": "1" })),
             ),
-            Parameter::header("Upload-Metadata", super::metadata::DESCRIPTION, SchemaRef::Inline(metadata))
+            Parameter::header("Upload-Metadata", metadata::DESCRIPTION, SchemaRef::Inline(metadata))
                 .example("filename c2xpZGUuc3Zz,filetype aW1hZ2UvdGlmZg=="),
             Parameter::header(
                 "Upload-Concat",

@@ -2,11 +2,16 @@
 
 use crate::{
     core::{
-        access::{Action, Place, Resource, Subject},
-        accounts::records::Revoked,
-        materials::records::Materials,
-        replicas::records::IncomingReplicas,
-        state::reader::{StateError, StateReader, TableReader as _},
+        data::{
+            encoding::stored_records::StateError,
+            records::{
+                accounts::Revoked,
+                materials::{Materials, replicas::IncomingReplicas},
+                place::Place,
+            },
+            state::reader::{StateReader, TableReader as _},
+        },
+        people::access::{Action, Resource, Subject},
     },
     http::{App, access::forbidden},
 };

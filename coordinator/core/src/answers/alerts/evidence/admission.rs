@@ -1,10 +1,10 @@
 //! Evidence about who could take over the cluster.
 
-use super::views::SecretHolders;
 use crate::{
-    alerts::check::Check,
-    nodes::status::NodeStatuses,
-    state::reader::{StateError, StateReader},
+    answers::alerts::check::Check,
+    data::{encoding::stored_records::StateError, state::reader::StateReader},
+    people::admission::holders::SecretHolders,
+    storage::nodes::status::NodeStatuses,
 };
 use microtome_proto::{
     Timestamp,

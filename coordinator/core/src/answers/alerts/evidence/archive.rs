@@ -1,20 +1,22 @@
 //! Judges whether each archive is the right one, takes writes, has room and has its verified copies.
 
-use super::{
-    health::{ArchiveHealthRecord, DamagedCopies},
-    progress::LatestProbe,
-};
 use crate::{
-    alerts::settings::AlertSettings,
-    cluster::records::Meta,
-    state::reader::{StateError, StateReader, TableReader as _},
-    view_context::ClusterSnapshot,
+    answers::alerts::settings::AlertSettings,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            archives::{ArchiveHealthRecord, DamagedCopies},
+            cluster::Meta,
+        },
+        state::reader::{StateReader, TableReader as _},
+    },
+    storage::nodes::{observations::archive_transfers::LatestProbe, snapshot::ClusterSnapshot},
 };
 use microtome_proto::{
     Timestamp,
     evidence::{
-        Evidence, EvidenceState,
-        EvidenceState::{Failed, Good, NotSetUp, Unknown},
+        Evidence,
+        EvidenceState::{self, Failed, Good, NotSetUp, Unknown},
     },
     internal::{ArchiveLayout, ArchiveProbe},
 };

@@ -1,7 +1,9 @@
 //! Turns the record of a background job into evidence.
 
-use super::records::{Job, JobKind, JobRecord, Severity};
-use crate::alerts::check::Check;
+use crate::{
+    answers::alerts::check::Check,
+    data::records::background::{Job, JobKind, JobRecord, Severity},
+};
 use microtome_proto::{Timestamp, evidence::Evidence};
 
 /// Greylisting ends well within this.

@@ -1,6 +1,7 @@
 //! Evidence about the disks that have returned wrong bytes. The replicas are repaired, so nothing else would show them.
 
-use super::{check::Check, server_evidence::CheckedServer};
+use super::server::CheckedServer;
+use crate::answers::alerts::check::Check;
 use microtome_proto::{Timestamp, disk::Disk, evidence::Evidence};
 
 /// A sound disk damages a file now and then.

@@ -1,11 +1,14 @@
 //! Says in `status` whether deletions can be undone.
 
-use super::giving_way::{trash, trash_bytes};
 use crate::{
-    alerts::check::Check,
-    cluster::records::Meta,
-    state::reader::{StateError, StateReader, TableReader as _},
-    time_in_words::time,
+    answers::alerts::check::Check,
+    data::{
+        encoding::stored_records::StateError,
+        records::cluster::Meta,
+        state::reader::{StateReader, TableReader as _},
+        wording::time_in_words::time,
+    },
+    storage::trash::giving_way::{trash, trash_bytes},
 };
 use microtome_proto::{
     Timestamp,

@@ -1,11 +1,13 @@
 //! Evidence about certificates, upload checks, DICOM senders and transfers to and from archives.
 
-use super::{check::Check, conditions::AlertInputs};
 use crate::{
-    archive::tasks::ArchiveTasks,
-    materials::records::Materials,
-    nodes::status::NodeStatuses,
-    state::reader::{StateError, TableReader as _},
+    answers::alerts::{check::Check, conditions::AlertInputs},
+    data::{
+        encoding::stored_records::StateError,
+        records::{archives::ArchiveTasks, materials::Materials},
+        state::reader::TableReader as _,
+    },
+    storage::nodes::status::NodeStatuses,
 };
 use microtome_proto::{evidence::Evidence, internal::DicomBacklog};
 use std::{collections::BTreeMap, time::Duration};

@@ -1,6 +1,7 @@
 //! Evidence about the data folders of a server.
 
-use super::{check::Check, conditions::RECENT_MS, server_evidence::CheckedServer};
+use super::server::CheckedServer;
+use crate::answers::alerts::{check::Check, conditions::RECENT_MS};
 use microtome_proto::{
     disk::{Disk, DiskState},
     evidence::Evidence,

@@ -1,10 +1,12 @@
 //! Reports new slides that do not get their verdict, and therefore do not reach their case.
 
-use super::records::PendingIntake;
 use crate::{
-    alerts::check::Check,
-    materials::records::Materials,
-    state::reader::{StateError, StateReader, TableReader as _},
+    answers::alerts::check::Check,
+    data::{
+        encoding::stored_records::StateError,
+        records::{intake::PendingIntake, materials::Materials},
+        state::reader::{StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{Timestamp, evidence::Evidence};
 

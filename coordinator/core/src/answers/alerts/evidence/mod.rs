@@ -1,12 +1,27 @@
 //! Collects the evidence of all topics.
 
+pub mod admission;
+mod archive;
+mod background;
+mod backup;
+pub mod conflicts;
+mod damage;
+mod deletions;
+mod dependency;
+mod descriptions;
+mod disk;
+mod intake;
+mod network;
+mod replica;
+mod run;
+mod second_copies;
+mod second_sites;
+mod secret;
+mod server;
+mod sources;
+
 use super::{check::Check, conditions::AlertInputs};
-use crate::{
-    archive,
-    cluster::records::Meta,
-    intake, last_backup, second_sites,
-    state::reader::{StateError, TableReader as _},
-};
+use crate::data::{encoding::stored_records::StateError, records::cluster::Meta, state::reader::TableReader as _};
 use microtome_proto::evidence::Evidence;
 
 impl AlertInputs<'_> {
@@ -16,25 +31,20 @@ impl AlertInputs<'_> {
         let mut evidence = vec![
             self.of_review()?,
             self.of_replicas(&statuses),
-            crate::second_copies::evidence::evidence(self.snapshot.view, self.at)?,
+            second_copies::evidence(self.snapshot.view, self.at)?,
             self.of_placement(&statuses),
             self.of_unknown_files(&statuses),
-            crate::deletions::evidence::evidence(self.snapshot.view, self.at)?,
+            deletions::evidence(self.snapshot.view, self.at)?,
         ];
         evidence.splice(0..0, self.of_unreadable_files(&statuses));
         evidence.extend(self.of_dependencies()?);
         evidence.extend(self.of_missing_upload_checks(&statuses));
         evidence.extend(self.of_outside_copies()?);
-        evidence.extend(intake::evidence::evidence(self.snapshot.view, self.at)?);
+        evidence.extend(intake::evidence(self.snapshot.view, self.at)?);
         evidence.extend(self.of_secret()?);
         evidence.extend(self.of_waiting_runs(&statuses)?);
         evidence.extend(self.jobs.iter().map(|record| record.evidence(self.at)));
-        evidence.extend(crate::admission::evidence::evidence(
-            self.snapshot.view,
-            &statuses,
-            &self.settings.protection,
-            self.at,
-        )?);
+        evidence.extend(admission::evidence(self.snapshot.view, &statuses, &self.settings.protection, self.at)?);
         evidence.extend(self.snapshot.observations.unsigned.evidence(self.at));
         evidence.extend(self.of_lookups(&statuses));
         evidence.extend(self.of_servers(&statuses)?);
@@ -56,10 +66,10 @@ impl AlertInputs<'_> {
 
     /// Returns the evidence about the copies outside the cluster.
     fn of_outside_copies(&self) -> Result<Vec<Evidence>, StateError> {
-        let mut evidence = archive::evidence::evidence(self.snapshot, self.settings, self.at)?;
-        evidence.extend(crate::sources::evidence::evidence(self.snapshot, self.at)?);
-        evidence.push(last_backup::evidence(self.snapshot.view, self.settings, self.at)?);
-        evidence.extend(second_sites::evidence::evidence(self.snapshot.view, self.at)?);
+        let mut evidence = archive::evidence(self.snapshot, self.settings, self.at)?;
+        evidence.extend(sources::evidence(self.snapshot, self.at)?);
+        evidence.push(backup::evidence(self.snapshot.view, self.settings, self.at)?);
+        evidence.extend(second_sites::evidence(self.snapshot.view, self.at)?);
         Ok(evidence)
     }
 }

@@ -1,12 +1,15 @@
 //! Evidence that each server runs, and that the others can call it.
 
-use super::{check::Check, conditions::AlertInputs, server_evidence::CheckedServer};
+use super::server::CheckedServer;
 use crate::{
-    calls::{
-        verdicts::{BrokenLink, CoordinatorReach},
-        wording::{self, describe, list, remedy},
+    answers::alerts::{check::Check, conditions::AlertInputs},
+    storage::{
+        calls::wording::{self, describe, list, remedy},
+        nodes::{
+            observations::call_verdicts::{BrokenLink, CoordinatorReach},
+            status::{NodeStatus, NodeStatuses},
+        },
     },
-    nodes::status::{NodeStatus, NodeStatuses},
 };
 use microtome_proto::{
     NodeId,

@@ -1,14 +1,17 @@
 //! Evidence that every material has its verified replicas, far enough apart, and that the nodes hold no others.
 
-use super::{check::Check, conditions::AlertInputs, server_evidence::CheckedServer};
+use super::server::CheckedServer;
 use crate::{
-    calls::wording::list,
-    nodes::status::{NodeStatus, NodeStatuses},
-    placement::{
-        obstacle::{NodeObstacle, Obstacle},
-        views::describe_waits,
+    answers::{
+        alerts::{check::Check, conditions::AlertInputs},
+        placement::describe_waits,
     },
-    survival::wording::count_files,
+    storage::{
+        calls::wording::list,
+        nodes::status::{NodeStatus, NodeStatuses},
+        placement::obstacle::{NodeObstacle, Obstacle},
+        survival::wording::count_files,
+    },
 };
 use microtome_proto::{
     cluster::Healing,

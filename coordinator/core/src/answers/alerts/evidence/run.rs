@@ -1,14 +1,14 @@
 //! Evidence about runs that would wait without end, because no node of the cluster can take them.
 
-use super::{check::Check, conditions::AlertInputs};
 use crate::{
-    nodes::status::NodeStatuses,
-    runs::{
-        needs::NeedsCache,
-        records::{Runs, WaitingRuns},
+    answers::alerts::{check::Check, conditions::AlertInputs},
+    compute::runs::needs::NeedsCache,
+    data::{
+        encoding::stored_records::StateError,
+        records::runs::{Runs, WaitingRuns},
+        state::reader::TableReader as _,
     },
-    standby::records::is_standby,
-    state::reader::{StateError, TableReader as _},
+    storage::{cluster::role::is_standby, nodes::status::NodeStatuses},
 };
 use microtome_proto::evidence::Evidence;
 

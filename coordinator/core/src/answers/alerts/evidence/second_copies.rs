@@ -1,9 +1,12 @@
 //! Says in `status` whether uploads were acknowledged with one copy.
 
-use super::records::SingleCopies;
 use crate::{
-    alerts::check::Check,
-    state::reader::{StateError, StateReader, TableReader as _},
+    answers::alerts::check::Check,
+    data::{
+        encoding::stored_records::StateError,
+        records::second_copies::SingleCopies,
+        state::reader::{StateReader, TableReader as _},
+    },
 };
 use microtome_proto::{Timestamp, evidence::Evidence};
 

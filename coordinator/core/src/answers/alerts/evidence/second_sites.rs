@@ -1,10 +1,11 @@
 //! Says for each replication whether the second site is up to date.
 
-use super::records::all_sites;
+use super::conflicts;
 use crate::{
-    alerts::check::Check,
-    standby::records::Stage,
-    state::reader::{StateError, StateReader},
+    answers::alerts::check::Check,
+    data::{encoding::stored_records::StateError, records::standby::Stage, state::reader::StateReader},
+    safekeeping::second_sites::lookup::all_sites,
+    storage::cluster::role,
 };
 use microtome_proto::{
     Timestamp,
@@ -17,8 +18,8 @@ const TOPIC: &str = "second_site";
 
 pub(crate) fn evidence(view: &dyn StateReader, at: Timestamp) -> Result<Vec<Evidence>, StateError> {
     let sites = all_sites(view)?;
-    let mut evidence = Vec::from_iter(super::conflicts::evidence(view, at));
-    match crate::standby::records::role(view)? {
+    let mut evidence = Vec::from_iter(conflicts::evidence(view, at));
+    match role::role(view)? {
         Some(role) if matches!(role.stage, Stage::SteppedDown(OwnContents::HandedOver)) => {
             evidence.push(Check::new(TOPIC, "standby", at).failed(
                 format!("The hand-over to {} has not ended, and this cluster refuses changes", role.peer),

@@ -1,9 +1,14 @@
 //! Evidence about a rotation of the secret: which step it has reached, and whom the next one would lock out.
 
-use super::{check::Check, commands::AlertCommand, conditions::AlertInputs, records::CurrentSecret};
 use crate::{
-    accounts::{owners::subject_name, records::Sessions},
-    state::reader::{StateError, TableReader as _},
+    answers::alerts::{check::Check, conditions::AlertInputs},
+    data::{
+        commands::alerts::AlertCommand,
+        encoding::stored_records::StateError,
+        records::{accounts::Sessions, alerts::CurrentSecret},
+        state::reader::TableReader as _,
+    },
+    people::owners::subject_name,
 };
 use microtome_proto::{Timestamp, evidence::Evidence, internal::SecretsInUse};
 use std::{cmp::Reverse, collections::BTreeSet};

@@ -1,15 +1,20 @@
 //! Evidence about each server: it follows the log, and has a sound disk with room.
 
 use super::{
-    check::Check,
-    conditions::{AlertInputs, LastHealth},
-    damage_evidence::of_wrong_bytes,
-    disk_evidence::{of_disks, of_encryption},
-    disk_forecast::time_until_full,
-    network_evidence::{connection_limit, of_connections},
-    settings::DAY_S,
+    damage::of_wrong_bytes,
+    disk::{of_disks, of_encryption},
+    network::{connection_limit, of_connections},
 };
-use crate::{nodes::status::NodeStatuses, placement::room::Room, state::reader::StateError};
+use crate::{
+    answers::alerts::{
+        check::Check,
+        conditions::{AlertInputs, LastHealth},
+        disk_forecast::time_until_full,
+        settings::DAY_S,
+    },
+    data::encoding::stored_records::StateError,
+    storage::{nodes::status::NodeStatuses, placement::room::Room},
+};
 use microtome_proto::{evidence::Evidence, time::CLOCK_TOLERANCE_MS, wording::period};
 use std::time::Duration;
 

@@ -1,7 +1,9 @@
 //! Judges each source, and says how many files depend on it alone.
 
 use crate::{
-    alerts::check::Check, cluster::records::awaits_review, state::reader::StateError, view_context::ClusterSnapshot,
+    answers::alerts::check::Check,
+    data::encoding::stored_records::StateError,
+    storage::{cluster::lookup::awaits_review, nodes::snapshot::ClusterSnapshot},
 };
 use microtome_proto::{
     Timestamp,

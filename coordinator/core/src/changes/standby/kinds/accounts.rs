@@ -1,25 +1,30 @@
 //! Mirrors users, teams and credentials.
 
-use super::{Import, Mirrored, forget_request, mirror_as_stored, release};
+use super::{Mirrored, forget_request, mirror_as_stored, release};
 use crate::{
-    accounts::{
-        preconditions::require_team,
-        provider_login::first_team_named,
+    changes::{
+        set_aside::Import,
+        standby::merge::{Versions, name_for},
+    },
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::{key_encoding, stored_records::StateError},
         records::{
-            Revoked, SessionRecord, Sessions, TeamRecord, Teams, TeamsOfUser, UserRecord, Users, UsersByEmail,
-            UsersByName, UsersByOwner,
+            accounts::{
+                Revoked, SessionRecord, Sessions, TeamRecord, Teams, TeamsOfUser, UserRecord, Users, UsersByEmail,
+                UsersByName, UsersByOwner,
+            },
+            spaces::owner_text,
         },
-        revoked_tokens, sessions, users,
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    apply_error::ApplyError,
-    cluster::id_allocation::next_counter,
-    spaces::records::owner_text,
-    standby::merge::{Versions, name_for},
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    people::accounts::{
+        preconditions::require_team, provider_login::first_team_named, revoked_tokens, sessions, users,
     },
+    storage::cluster::id_allocation::next_counter,
 };
 use microtome_proto::{SessionId, TeamId, Timestamp, UserId, account::TeamRole};
 

@@ -1,26 +1,32 @@
 //! Mirrors pipelines, runs, batches and schedules.
 
-use super::{Import, Mirrored, forget_request, merge_without_conflicts, mirror_as_stored};
+use super::{Mirrored, forget_request, merge_without_conflicts, mirror_as_stored};
 use crate::{
-    apply_error::ApplyError,
-    batches::records::{BatchRecord, Batches},
-    listing::{records::InScope, scope_index},
-    materials::records::Materials,
-    pipelines::records::{PipelineRecord, Pipelines},
-    runs::{
-        records::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode},
-        write_record::{require_run, run_index, store_run},
+    changes::{
+        set_aside::Import,
+        standby::{kinds, merge::Versions},
+        writing::run::{run_index, store_run},
     },
-    schedules::{
-        self,
-        records::{ScheduleRecord, Schedules},
+    compute::{batches::backlog, runs::lookup::require_run, schedules},
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::{StateError, stored_key},
+        records::{
+            batches::{BatchRecord, Batches},
+            listing::InScope,
+            materials::Materials,
+            pipelines::{PipelineRecord, Pipelines},
+            runs::{NO_ATTEMPT, RunRecord, Runs, RunsOnNode},
+            schedules::{ScheduleRecord, Schedules},
+            standby::CommonRecords,
+        },
+        state::{
+            index_updates::reindex,
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    standby::{merge::Versions, records::CommonRecords},
-    state::{
-        index_updates::reindex,
-        reader::{StateError, StateReader, TableReader as _, stored_key},
-        transaction::StateTransaction,
-    },
+    laboratory::listing::scope_index,
 };
 use microtome_proto::{BatchId, PipelineId, RunId, ScheduleId, run::RunState};
 
@@ -59,7 +65,7 @@ fn has_diverged(view: &dyn StateReader, batch: &BatchId) -> Result<bool, StateEr
 fn uncount_repeated_run(txn: &mut StateTransaction<'_>, batch: &BatchId, run: &RunId) -> Result<bool, ApplyError> {
     // Runs are merged earlier, so this is the other site's version.
     let theirs = txn.get_record::<CommonRecords>(&stored_key::<Runs>(run))?.flatten();
-    let Some(theirs): Option<RunRecord> = super::parse(theirs.as_deref())? else { return Ok(false) };
+    let Some(theirs): Option<RunRecord> = kinds::parse(theirs.as_deref())? else { return Ok(false) };
     let Some(ours) = txn.get_record::<Runs>(run)? else { return Ok(false) };
     let Some(mut record) = txn.get_record::<Batches>(batch)? else { return Ok(false) };
     if ours.state == theirs.state || ours.options.batch.as_ref() == Some(batch) {
@@ -161,7 +167,7 @@ impl Mirrored for Batches {
         if let Some(batch) = &after {
             scope_index::index_new_batch(txn, id, batch)?;
         }
-        crate::batches::backlog::update_index(txn, id, after.as_ref())?;
+        backlog::update_index(txn, id, after.as_ref())?;
         Ok(txn.set::<Self>(id, after.as_ref())?)
     }
 

@@ -1,29 +1,36 @@
 //! Mirrors the records of files.
 
-use super::{Import, Mirrored, is_live, mirror_as_stored};
+use super::{Mirrored, is_live, mirror_as_stored};
 use crate::{
-    accounts::{cases, records::Cases},
-    annotations::{cleanup, records::AnnotationsById},
-    apply_error::{ApplyError, reject},
-    arrivals::settle::keep_listed,
-    materials::{
-        portable::PortableFile,
-        records::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries},
-        tombstones,
+    changes::{
+        set_aside::{Import, set_aside, write_mirrored},
+        standby::{
+            kinds,
+            merge::{Versions, is_gone_there, name_for},
+        },
     },
-    runs::records::Runs,
-    spaces::records::FilesByKey,
-    standby::{
-        merge::{Versions, is_gone_there, name_for},
-        records::CommonRecords,
-        set_aside::{set_aside, write_mirrored},
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::{
+            key_encoding,
+            stored_records::{StateError, Table as _, stored_key},
+        },
+        records::{
+            annotations::AnnotationsById,
+            cases::Cases,
+            materials::{MaterialRecord, Materials, MaterialsByAge, MaterialsBySeries, portable::PortableFile},
+            runs::Runs,
+            space_files::FilesByKey,
+            standby::CommonRecords,
+            worklist::{Notes, Topic},
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, Table as _, TableReader as _, stored_key},
-        transaction::StateTransaction,
-    },
-    worklist::records::{Notes, Topic},
+    laboratory::{annotations::cleanup, arrivals::index::keep_listed, cases},
+    storage::materials::tombstones,
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, Timestamp, account::CaseState, deletion::DeletionKind, portable_case::PortableCase,
@@ -74,7 +81,7 @@ impl Mirrored for Materials {
         after: Option<PortableFile>,
     ) -> Result<(), ApplyError> {
         if let Some(file) = after
-            && cases::check_case_exists(txn, file.description.terms.case.as_ref()).is_ok()
+            && cases::apply::check_case_exists(txn, file.description.terms.case.as_ref()).is_ok()
         {
             return write(txn, import, id, file);
         }
@@ -321,9 +328,9 @@ fn fit_into_place(
                 name_for(txn, case.as_str())
             ));
         } else if file.description.origin.is_none() {
-            cases::mark_unread(txn, &case)?;
+            cases::apply::mark_unread(txn, &case)?;
             if was_closed_only_here(txn, &case)? {
-                cases::reopen(txn, &case)?;
+                cases::apply::reopen(txn, &case)?;
                 versions.remarks.push(format!(
                     "{} was closed at the standby without it, and is open again",
                     name_for(txn, case.as_str())
@@ -353,7 +360,7 @@ fn fit_into_place(
 fn was_closed_only_here(txn: &StateTransaction<'_>, id: &CaseId) -> Result<bool, ApplyError> {
     // Cases are merged before files, so this is the other site's version.
     let theirs: Option<PortableCase> =
-        super::parse(txn.get_record::<CommonRecords>(&stored_key::<Cases>(id))?.flatten().as_deref())?;
-    Ok(cases::require_case(txn, id)?.state == CaseState::Closed
+        kinds::parse(txn.get_record::<CommonRecords>(&stored_key::<Cases>(id))?.flatten().as_deref())?;
+    Ok(cases::apply::require_case(txn, id)?.state == CaseState::Closed
         && theirs.is_some_and(|case| case.state != CaseState::Closed))
 }

@@ -1,39 +1,29 @@
 //! The kinds of records that a standby mirrors. A table that declares `second_site` and is missing here does not compile.
 
 mod accounts;
-pub(super) mod analyses;
+pub(crate) mod analyses;
 mod files;
 mod places;
 mod reading;
 
-use super::{
-    commands::CopyTerms,
-    merge::{self, Merging, Versions},
-};
+use super::merge::{self, Merging, Versions};
 use crate::{
-    accounts::records::Cases,
-    annotations::records::AnnotationsToDelete,
-    apply_error::{ApplyError, reject},
-    idempotency::Requests,
-    materials::records::Materials,
-    state::{
-        catalog::{self, TABLES},
-        reader::{StateError, StateReader, Table, TableReader as _},
-        transaction::StateTransaction,
+    changes::set_aside::Import,
+    data::{
+        commands::apply_error::{ApplyError, reject},
+        encoding::stored_records::{StateError, Table},
+        records::{
+            annotations::AnnotationsToDelete, cases::Cases, materials::Materials, requests::Requests, worklist::Topic,
+        },
+        state::{
+            catalog::{self, TABLES},
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    worklist::records::Topic,
 };
 use microtome_proto::{Code, Timestamp};
 use serde::{Serialize, de::DeserializeOwned};
-
-/// The circumstances in which a record is written.
-#[derive(Debug, Clone, Copy)]
-pub(super) struct Import {
-    pub(super) at: Timestamp,
-    pub(super) terms: CopyTerms,
-    /// See [`RoleRecord::keeps_holds`](super::records::RoleRecord::keeps_holds).
-    pub(super) keeps_holds: bool,
-}
 
 pub(super) trait Mirrored: Table {
     /// The record without what only concerns one cluster.
@@ -85,7 +75,7 @@ pub(super) trait Mirrored: Table {
 /// Mirrors a table that has no index, and whose records travel as they are stored.
 macro_rules! mirror_as_stored {
     ($table:ident, |$key:pat_param| $title:literal $(, $($more:tt)+)?) => {
-        impl $crate::standby::kinds::Mirrored for $crate::state::catalog::$table {
+        impl $crate::changes::standby::kinds::Mirrored for $crate::data::state::catalog::$table {
             type Portable = Self::Record;
 
             fn export(_: &dyn StateReader, _: &Self::Key, record: Self::Record) -> Result<Option<Self::Record>, StateError> {
@@ -124,11 +114,10 @@ macro_rules! merge_without_conflicts {
     };
 }
 
-use merge_without_conflicts;
-use mirror_as_stored;
-
 type ExportFn = fn(&dyn StateReader, &[u8]) -> Result<Option<String>, StateError>;
+
 type ImportFn = fn(&mut StateTransaction<'_>, &Import, &[u8], Option<&str>) -> Result<(), ApplyError>;
+
 type MergeFn = fn(&mut StateTransaction<'_>, &Merging, &[u8], Option<&str>, Option<&str>) -> Result<(), ApplyError>;
 
 /// A [`Mirrored`] table, for stored keys and JSON.
@@ -247,3 +236,6 @@ fn forget_request(txn: &mut StateTransaction<'_>, request: Option<&String>) {
         txn.remove::<Requests>(request);
     }
 }
+
+use merge_without_conflicts;
+use mirror_as_stored;

@@ -1,35 +1,36 @@
 //! Mirrors spaces and cases, with their rules.
 
-use super::{Import, Mirrored, merge_without_conflicts, mirror_as_stored, release};
+use super::{Mirrored, merge_without_conflicts, mirror_as_stored, release};
 use crate::{
-    accounts::{
-        case_numbers::cases_with_number,
-        cases::require_case,
-        portable::write_case,
-        records::{CaseRecord, Cases, MaterialsByCase, Teams},
+    changes::{
+        set_aside::{Import, set_aside},
+        standby::merge::{Versions, name_for},
+        trash,
     },
-    apply_error::ApplyError,
-    deletions,
-    holds::{
-        self,
-        records::{HoldRecord, PlaceHolds},
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::{key_encoding, stored_records::StateError},
+        records::{
+            accounts::Teams,
+            cases::{CaseRecord, Cases, MaterialsByCase},
+            holds::PlaceHolds,
+            intake::{AnnouncedBarcodes, Announcements},
+            materials::holds::HoldRecord,
+            spaces::{CaseOrSpace, FormerAddresses, SpaceRecord, Spaces},
+            worklist::Topic,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    intake::{
-        announcements::barcode_in_team,
-        records::{AnnouncedBarcodes, Announcements},
+    laboratory::{
+        cases::{apply::require_case, numbers::cases_with_number, portable::write_case},
+        intake::announcements::barcode_in_team,
+        listing::scope_index::index_space,
+        notes,
     },
-    listing::scope_index::index_space,
-    spaces::records::{CaseOrSpace, FormerAddresses, SpaceRecord, Spaces},
-    standby::{
-        merge::{Versions, name_for},
-        set_aside::set_aside,
-    },
-    state::{
-        key_encoding,
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
-    worklist::{self, records::Topic},
+    safekeeping::holds,
 };
 use microtome_proto::{
     CaseId, Timestamp,
@@ -149,11 +150,11 @@ impl Mirrored for Cases {
                 set_aside(txn, import, &file)?;
             }
             Announcements::import(txn, import, id, None)?;
-            worklist::apply::forget(txn, &Topic::Case(id.clone()))?;
+            notes::forget(txn, &Topic::Case(id.clone()))?;
         }
         if after.is_some() {
             // The other site has it, whatever this one has deleted.
-            deletions::cases::take(txn, id)?;
+            trash::cases::take(txn, id)?;
         }
         let version = before.map_or(0, |before| before.version);
         Ok(write_case(txn, id, after.map(|case| CaseRecord::from_portable(case, version)).as_ref())?)

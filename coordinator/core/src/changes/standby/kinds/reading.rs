@@ -1,21 +1,27 @@
 //! Mirrors what people leave while they read: notes, marks and annotations.
 
-use super::{Import, Mirrored, merge_without_conflicts, mirror_as_stored};
+use super::{Mirrored, merge_without_conflicts, mirror_as_stored};
 use crate::{
-    annotations::{
-        self,
+    changes::{
+        set_aside::Import,
+        standby::merge::{Versions, name_for},
+    },
+    data::{
+        commands::apply_error::ApplyError,
+        encoding::stored_records::StateError,
         records::{
-            AnnotationHistory, AnnotationRecord, AnnotationTotals, AnnotationTotalsRecord, Annotations, AnnotationsById,
+            annotations::{
+                AnnotationHistory, AnnotationRecord, AnnotationTotals, AnnotationTotalsRecord, Annotations,
+                AnnotationsById,
+            },
+            worklist::{Notes, Topic},
         },
-        views,
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
-    apply_error::ApplyError,
-    standby::merge::{Versions, name_for},
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
-    },
-    worklist::records::{Notes, Topic},
+    laboratory::annotations::{pages, write_record},
 };
 use microtome_proto::MaterialId;
 
@@ -86,7 +92,7 @@ impl Mirrored for AnnotationsById {
                 remove_annotation(txn, material, &other.id, &mut totals)?;
             }
             totals.version = totals.version.max(new.version);
-            annotations::apply::store(txn, material, &mut totals, None, &AnnotationRecord { id: id.clone(), ..new })?;
+            write_record::store(txn, material, &mut totals, None, &AnnotationRecord { id: id.clone(), ..new })?;
         }
         Ok(txn.put::<AnnotationTotals>(material, &totals)?)
     }
@@ -126,10 +132,10 @@ impl Mirrored for AnnotationsById {
         let mut totals = txn.get_record::<AnnotationTotals>(material)?.unwrap_or_default();
         totals.version += 1;
         theirs.version = totals.version;
-        let replaced = views::current(txn, material, &theirs.id)?;
-        annotations::apply::store(txn, material, &mut totals, replaced.as_ref(), &theirs)?;
+        let replaced = pages::current(txn, material, &theirs.id)?;
+        write_record::store(txn, material, &mut totals, replaced.as_ref(), &theirs)?;
         txn.put::<AnnotationTotals>(material, &totals)?;
-        Ok(views::current(txn, material, &key.1)?)
+        Ok(pages::current(txn, material, &key.1)?)
     }
 }
 
@@ -139,7 +145,7 @@ fn remove_annotation(
     id: &str,
     totals: &mut AnnotationTotalsRecord,
 ) -> Result<(), StateError> {
-    if let Some(old) = views::current(txn, material, id)? {
+    if let Some(old) = pages::current(txn, material, id)? {
         totals.count = totals.count.saturating_sub(1);
         totals.current_bytes = totals.current_bytes.saturating_sub(old.feature_len());
         txn.remove::<Annotations>(&(material.clone(), old.version));

@@ -1,40 +1,38 @@
-//! Commands in the raft log and their outcomes.
-//!
-//! The proposer supplies the time and any random values. Applying a command is deterministic, so all coordinators reach
-//! the same state.
+//! Commands in the raft log.
 
-use super::{
-    accounts::commands::AccountCommand,
-    alerts::commands::AlertCommand,
-    annotations::commands::AnnotationEdits,
-    archive::commands::ArchiveCommand,
-    audit::commands::AuditCommand,
-    idempotency::RecentRequest,
-    materials::commands::{NewConcatenation, NewUpload},
-    nodes::commands::NodeRegistration,
-    pipelines::commands::PipelineCommand,
-    recovery::commands::RecoveryCommand,
-    retention::commands::RetentionCommand,
-    runs::commands::NewRun,
-    s3::commands::S3Command,
-    second_copies::commands::SecondCopyCommand,
-    second_sites::commands::SiteCommand,
-    shares::commands::ShareCommand,
-    spaces::commands::SpaceCommand,
-    state::tables::is_default,
-};
-use crate::{
-    accounts::provider_login::ProviderLogin,
-    admission::commands::AdmissionCommand,
-    arrivals::commands::ArrivalCommand,
-    attributes::{apply::AttributeRows, describing::DescribeColumns},
-    deletions::commands::DeletionCommand,
-    holds::places::HoldCommand,
-    intake::commands::IntakeCommand,
-    sources::commands::SourceCommand,
-    standby::commands::StandbyCommand,
-    versions::Edited,
-    worklist::commands::WorklistCommand,
+mod protocol;
+
+use crate::data::{
+    commands::{
+        accounts::{AccountCommand, ProviderLogin},
+        admission::AdmissionCommand,
+        alerts::AlertCommand,
+        annotations::AnnotationEdits,
+        archive::ArchiveCommand,
+        arrivals::ArrivalCommand,
+        attributes::{AttributeRows, DescribeColumns},
+        audit::AuditCommand,
+        deletions::DeletionCommand,
+        edited::Edited,
+        holds::HoldCommand,
+        intake::IntakeCommand,
+        materials::{NewConcatenation, NewUpload},
+        nodes::{DiskChange, NodeRegistration},
+        pipelines::PipelineCommand,
+        recovery::RecoveryCommand,
+        retention::RetentionCommand,
+        runs::NewRun,
+        s3::S3Command,
+        second_copies::SecondCopyCommand,
+        second_sites::SiteCommand,
+        shares::ShareCommand,
+        sources::SourceCommand,
+        spaces::SpaceCommand,
+        standby::StandbyCommand,
+        worklist::WorklistCommand,
+    },
+    encoding::tables::is_default,
+    records::{actor::Actor, nodes, requests::RecentRequest},
 };
 use microtome_proto::{
     CaseId, ClusterId, Generation, MaterialId, NodeId, RunId, Timestamp,
@@ -71,19 +69,6 @@ impl fmt::Display for Proposal {
     }
 }
 
-/// The requester of a change, for the audit log.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Actor {
-    /// The token's subject: a user id or the bearer's name. Empty if authentication is off.
-    pub name: String,
-    /// For a ticket, the application's user whom its maker has named.
-    #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub user: Option<String>,
-    /// The client address, if known.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub address: String,
-}
-
 /// Everything that changes the replicated state.
 #[derive(Debug, Clone, PartialEq, Serialize, Deserialize)]
 #[serde(tag = "do", rename_all = "snake_case")]
@@ -101,7 +86,7 @@ pub enum Command {
         /// A version that all coordinators have reported to support.
         protocol: u32,
     },
-    /// Adds existing records to the [`super::listing::records::InScope`] index. Repeated until the index is complete.
+    /// Adds existing records to the [`crate::data::records::listing::InScope`] index. Repeated until the index is complete.
     IndexScopes {
         /// Number of records. Part of the command, so that coordinators of different versions add the same ones.
         records: usize,
@@ -126,8 +111,8 @@ pub enum Command {
     /// Records what has become of one of a node's disks.
     RecordDisk {
         node: NodeId,
-        disk: crate::nodes::disks::DiskName,
-        change: crate::nodes::disks::DiskChange,
+        disk: nodes::DiskName,
+        change: DiskChange,
     },
     /// Removes a node permanently. Its replicas are recreated elsewhere and its id is never reused. Rejected if it
     /// holds data that no other member has.
@@ -144,7 +129,7 @@ pub enum Command {
     Rebalance {
         wanted: bool,
     },
-    /// Applies a node's inventory (see [`super::replicas::inventory`]): removes lost replicas and adds found ones.
+    /// Applies a node's inventory (see [`crate::safekeeping::recovery::inventory`]): removes lost replicas and adds found ones.
     #[serde(rename = "settle_node")]
     ReconcileInventory {
         node: NodeId,
@@ -324,7 +309,7 @@ pub enum Command {
     /// Fails a run permanently and deletes the materials of its attempt.
     RunFailed {
         run: RunId,
-        /// [`super::runs::records::NO_ATTEMPT`] for a waiting run.
+        /// [`crate::data::records::runs::NO_ATTEMPT`] for a waiting run.
         attempt: Generation,
         reason: String,
         /// The last lines of the program's output.

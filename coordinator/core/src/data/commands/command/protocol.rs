@@ -2,10 +2,10 @@
 //!
 //! A new step or field within one of these commands needs an arm of its own, above the others.
 
-use crate::{
-    command::Command, deletions::commands::DeletionCommand, pipelines::commands::PipelineCommand,
-    retention::commands::RetentionCommand, s3::commands::S3Command, shares::commands::ShareCommand,
-    spaces::commands::SpaceCommand,
+use super::Command;
+use crate::data::commands::{
+    deletions::DeletionCommand, pipelines::PipelineCommand, retention::RetentionCommand, s3::S3Command,
+    shares::ShareCommand, spaces::SpaceCommand,
 };
 use microtome_proto::protocol::{FULLER_LINKS, HEARD_CHANGES, KEPT_DEMANDS, OLDEST_SUPPORTED, ONE_TRASH, TWO_COPIES};
 

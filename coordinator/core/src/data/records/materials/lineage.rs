@@ -1,9 +1,9 @@
 //! What makes a file the same file, wherever it is moved, sent again or lost.
 
-use super::records::MaterialRecord;
-use crate::{annotations::rescale::Scale, arrivals::records::Address, holds::records::Claim};
+use super::{MaterialRecord, arrival::Address, holds::Claim};
 use microtome_proto::{LastingId, MaterialId, ShareId, Timestamp, arrival::Arrival, recovery::EmbeddedEntries};
 use serde::{Deserialize, Serialize};
+use serde_json::Value;
 use std::{collections::BTreeMap, ops::Not};
 
 /// Most files lie where they arrived and have the identity that follows from their id. They store none of this, and neither
@@ -50,7 +50,7 @@ pub struct Lineage {
     pub alias_sequence: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub completed_by: Option<MaterialId>,
-    /// The earlier upload that it repeats or may complete, until the leader has [settled](crate::arrivals::settle) that.
+    /// The earlier upload that it repeats or may complete, until the leader has [settled](crate::changes::arrivals::settle) that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub continues: Option<MaterialId>,
     /// The holds of the places in which it is or was.
@@ -117,7 +117,7 @@ impl MaterialRecord {
     }
 
     /// Returns where an upload came from, if more than its sender is known.
-    pub(super) fn shown_arrival(&self) -> Option<Arrival> {
+    pub(crate) fn shown_arrival(&self) -> Option<Arrival> {
         let lineage = &self.spec.lineage;
         let address = self.arrival();
         let mut arrival = Arrival::default();
@@ -130,5 +130,51 @@ impl MaterialRecord {
             return None;
         }
         Some(arrival)
+    }
+}
+
+/// Width and height of level 0, before and after.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Scale {
+    pub from: [u64; 2],
+    pub to: [u64; 2],
+}
+
+impl Scale {
+    pub const SAME: Self = Self { from: [1, 1], to: [1, 1] };
+
+    pub(crate) fn apply_to_feature(self, text: &mut String) {
+        if self.from != self.to
+            && let Ok(Value::Object(mut feature)) = serde_json::from_str(text)
+        {
+            for name in ["geometry", "nucleusGeometry"] {
+                if let Some(geometry) = feature.get_mut(name) {
+                    self.apply_to_geometry(geometry);
+                }
+            }
+            feature.remove("bbox");
+            *text = Value::Object(feature).to_string();
+        }
+    }
+
+    fn apply_to_geometry(self, value: &mut Value) {
+        match value {
+            Value::Object(geometry) => {
+                geometry.remove("bbox");
+                for name in ["coordinates", "geometries"] {
+                    if let Some(inner) = geometry.get_mut(name) {
+                        self.apply_to_geometry(inner);
+                    }
+                }
+            }
+            Value::Array(position) if position.first().is_some_and(Value::is_number) => {
+                for (axis, number) in position.iter_mut().take(2).enumerate() {
+                    *number =
+                        (number.as_f64().unwrap_or_default() * self.to[axis] as f64 / self.from[axis] as f64).into();
+                }
+            }
+            Value::Array(items) => items.iter_mut().for_each(|item| self.apply_to_geometry(item)),
+            _ => {}
+        }
     }
 }

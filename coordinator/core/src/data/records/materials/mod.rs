@@ -1,17 +1,26 @@
 //! The material record and its tables.
 
-use super::{spec::MaterialSpec, state::FileState};
-use crate::{
-    intake::records::IntakeRecord,
-    placement::node_preference::NodeSelector,
-    replicas::records::ReplicaRecord,
-    sources::records::SourceFile,
-    state::{
+pub mod arrival;
+pub mod holds;
+pub mod intake;
+pub mod lineage;
+pub(crate) mod portable;
+pub mod removal;
+pub mod replicas;
+pub mod source_file;
+pub mod spec;
+pub mod state;
+pub(crate) mod stored_state;
+
+use crate::data::{
+    encoding::{
         key_encoding,
         tables::{is_default, table},
     },
-    time_in_words::time,
+    records::node_selector::NodeSelector,
+    wording::time_in_words::time,
 };
+use intake::IntakeRecord;
 use microtome_proto::{
     Code, MaterialId, NodeId, PipelineId, Timestamp,
     hold::Hold,
@@ -21,7 +30,11 @@ use microtome_proto::{
     recovery::{MaterialDescription, PartVersions, VersionedDescription},
     tus,
 };
+use replicas::ReplicaRecord;
 use serde::{Deserialize, Serialize};
+use source_file::SourceFile;
+use spec::MaterialSpec;
+use state::FileState;
 use std::ops::Not;
 
 /// A material's role in a concatenation.
@@ -88,7 +101,7 @@ pub struct MaterialRecord {
     /// What its sender has demanded of the node that receives it. The upload moves only to such a node.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub demands: Vec<NodeSelector>,
-    /// Whether it is an upload that becomes live only with its [second copy](crate::second_copies).
+    /// Whether it is an upload that becomes live only with its [second copy](crate::storage::second_copies).
     #[serde(default, skip_serializing_if = "Not::not")]
     pub awaits_second_copy: bool,
     /// Whether it became live without that copy, and has not got one since.
@@ -410,6 +423,7 @@ impl MaterialRecord {
             && self.verified().count() == self.replicas.len()
     }
 }
+
 table!(
     /// All materials. Deleted ones remain until their last replica is gone.
     Materials, b'm', MaterialId => MaterialRecord,
@@ -420,18 +434,21 @@ table!(
     recovery: Partly("not its S3 checksums, its last use and what intake has noted"),
     second_site: Partly("not its replicas, and no unfinished upload"), erasure: Yes,
 );
+
 table!(
     /// Index: materials by their counter, the newest first, without [parts](MaterialRecord::is_partial).
     MaterialsByAge, b'a', u64 => MaterialId,
     |sequence| key_encoding::newest_first(*sequence), |bytes| key_encoding::decode_newest_first(bytes),
     index_of: Materials,
 );
+
 table!(
     /// Index: pending concatenations, see [`MaterialRecord::pending_parts`].
     PendingConcatenations, b'j', MaterialId => (),
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     index_of: Materials,
 );
+
 table!(
     /// Index: complete uploads whose content is not known yet.
     PendingInspections, b'?', MaterialId => (),
@@ -446,3 +463,5 @@ table!(
     |bytes| key_encoding::take_text(bytes).and_then(|(uid, rest)| Some((uid, key_encoding::exact(key_encoding::take_material(rest))?))),
     index_of: Materials,
 );
+
+pub type Found = (MaterialId, MaterialRecord);

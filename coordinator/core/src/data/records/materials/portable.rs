@@ -1,13 +1,8 @@
 //! The form in which a file leaves its cluster. Replicas and archives keep its description, and a standby gets all of it.
 
-use super::{lineage::Lineage, records::MaterialRecord, spec::MaterialSpec, state::FileState};
-use crate::{
-    intake::records::IntakeRecord,
-    spaces::records::FilesByKey,
-    state::reader::{StateError, StateReader, TableReader as _},
-};
+use super::{MaterialRecord, intake::IntakeRecord, lineage::Lineage, spec::MaterialSpec, state::FileState};
 use microtome_proto::{
-    MaterialId, Timestamp,
+    Timestamp,
     internal::{DicomSeries, S3Checksums},
     limits::POPULATION_MAX,
     material::{CheckResult, Content},
@@ -129,12 +124,5 @@ impl MaterialRecord {
         };
         record.set_trashed_until(trashed_until);
         record
-    }
-}
-
-impl MaterialRecord {
-    pub(crate) fn is_under_its_key(&self, view: &dyn StateReader, id: &MaterialId) -> Result<bool, StateError> {
-        let Some(location) = self.spec.terms.space.clone().zip(self.spec.terms.key.clone()) else { return Ok(false) };
-        Ok(view.get_record::<FilesByKey>(&location)?.as_ref() == Some(id))
     }
 }

@@ -1,7 +1,7 @@
 //! The replica record, which is part of its material's record, and the indexes of replicas by node.
 
-use crate::materials::records::Materials;
-use crate::state::{key_encoding, tables::table};
+use super::{MaterialRecord, Materials};
+use crate::data::encoding::{key_encoding, tables::table};
 use microtome_proto::{Generation, MaterialId, NodeId, material::ReplicaState};
 use serde::{Deserialize, Serialize};
 
@@ -35,32 +35,37 @@ pub struct IncomingReplicaRecord {
     pub size: u64,
     /// True for a clone, false for an upload.
     pub copying: bool,
-    /// Whether the clone is the [second copy](crate::second_copies) of an upload.
+    /// Whether the clone is the [second copy](crate::storage::second_copies) of an upload.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_second_copy: bool,
 }
+
 table!(
     /// Index: replicas by node, in any state.
     ReplicasByNode, b'o', (NodeId, MaterialId) => (), |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
     index_of: Materials,
 );
+
 table!(
     /// Index: uploads and clones in progress, by node.
     IncomingReplicas, b'+', (NodeId, MaterialId) => IncomingReplicaRecord, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
     index_of: Materials,
 );
+
 table!(
     /// Index: replicas that a node has to delete.
     ReplicasToDelete, b'-', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
     index_of: Materials,
 );
+
 table!(
     /// Index: damaged replicas by node.
     DamagedReplicas, b'!', (NodeId, MaterialId) => Generation, |key| pair(&key.0, &key.1), |bytes| take_pair(bytes),
     index_of: Materials,
 );
+
 table!(
-    /// Index: materials for which [`crate::materials::records::MaterialRecord::is_fully_replicated`] is false.
+    /// Index: materials for which [`crate::data::records::materials::MaterialRecord::is_fully_replicated`] is false.
     NotFullyReplicated, b'u', MaterialId => (),
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     index_of: Materials,
@@ -73,4 +78,30 @@ fn pair(node: &NodeId, material: &MaterialId) -> Vec<u8> {
 fn take_pair(bytes: &[u8]) -> Option<(NodeId, MaterialId)> {
     let (node, rest) = key_encoding::take_node(bytes)?;
     Some((node, key_encoding::exact(key_encoding::take_material(rest))?))
+}
+
+/// Storage totals of a node.
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct TotalsRecord {
+    /// Number of verified replicas.
+    pub replicas: u64,
+    /// Their total size.
+    pub bytes: u64,
+}
+
+table!(
+    /// Storage totals by node.
+    NodeTotals, b't', NodeId => TotalsRecord, |id| key_encoding::node(id), |bytes| key_encoding::exact(key_encoding::take_node(bytes)),
+    index_of: Materials,
+);
+
+impl MaterialRecord {
+    /// Returns the replica that is taking the second copy of an upload.
+    pub fn second_copy(&self) -> Option<&ReplicaRecord> {
+        if !self.awaits_second_copy {
+            return None;
+        }
+        self.replicas.iter().find(|replica| replica.state == ReplicaState::Copying)
+    }
 }

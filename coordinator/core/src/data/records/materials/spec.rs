@@ -1,7 +1,7 @@
 //! The fields of a material that its uploader specifies, from the validated request to the stored record.
 
 use super::lineage::Lineage;
-use crate::state::tables::is_default;
+use crate::data::encoding::tables::is_default;
 use microtome_proto::{
     CaseId,
     material::{Owner, StorageOptions},

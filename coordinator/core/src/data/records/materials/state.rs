@@ -1,9 +1,8 @@
 //! The state of a file: being received, arrived, live, removed, or gone.
 
-use super::records::MaterialRecord;
-use crate::{
-    deletions::records::{FormerPlace, Removal},
-    old_data::hidden::Hidden,
+use super::{
+    MaterialRecord,
+    removal::{FormerPlace, Hidden, Removal},
 };
 use microtome_proto::Timestamp;
 
@@ -12,7 +11,7 @@ use microtome_proto::Timestamp;
 pub enum FileState {
     /// Its bytes are still arriving.
     Receiving,
-    /// One node has all its bytes, so it can be read by its id. It waits for its [second copy](crate::second_copies).
+    /// One node has all its bytes, so it can be read by its id. It waits for its [second copy](crate::storage::second_copies).
     Arrived {
         blake3: String,
         /// When the wait for its present second node began.
@@ -26,7 +25,7 @@ pub enum FileState {
         at: Timestamp,
         was: Box<Self>,
     },
-    /// Only in old data, and until it is [moved over](crate::old_data::hidden::move_over).
+    /// Only in old data, and until it is [moved over](crate::changes::old_data::hidden::move_over).
     Hidden(Box<Hidden>),
 }
 
@@ -84,7 +83,7 @@ impl MaterialRecord {
         self.trashed_until().is_some()
     }
 
-    /// Returns the place that it has left because a standby [set it aside](crate::standby::set_aside).
+    /// Returns the place that it has left because a standby [set it aside](crate::changes::set_aside).
     pub(crate) fn former_place(&self) -> Option<&FormerPlace> {
         match self.state.last() {
             FileState::Removed(removal) => removal.former_place.as_ref(),

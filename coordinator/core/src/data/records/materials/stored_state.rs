@@ -1,9 +1,9 @@
 //! How a file's state is spelt in its stored record. All formats share these fields.
 
-use super::{records::MaterialRecord, state::FileState};
-use crate::{
-    deletions::records::{FormerPlace, Removal},
-    old_data::hidden::Hidden,
+use super::{
+    MaterialRecord,
+    removal::{FormerPlace, Hidden, Removal},
+    state::FileState,
 };
 use microtome_proto::{DeletionId, Timestamp, deletion::DeletionKind, redaction::Redaction, space::Visibility};
 use serde::{Deserialize, Deserializer, Serialize, Serializer};

@@ -1,11 +1,11 @@
 //! Finds the accession numbers in a text that look like those of a rule's examples.
 
-mod ambiguity;
+pub mod ambiguity;
 mod barcode_layout;
 mod dates;
 mod pattern;
-mod reader;
-pub(super) mod runs;
+pub mod reader;
+pub(crate) mod runs;
 mod shape;
 #[cfg(test)]
 mod tests;

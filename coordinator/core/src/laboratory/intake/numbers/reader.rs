@@ -1,6 +1,7 @@
 //! Reads a text with all examples of a rule.
 
 use super::{
+    ambiguity,
     barcode_layout::BarcodeLayout,
     pattern::{NumberPattern, Position},
     runs::{split, stem},
@@ -73,7 +74,7 @@ impl NumberReader {
         let mut patterns = Vec::new();
         let mut flawed = Vec::new();
         for pattern in examples.iter().flat_map(NumberPattern::new) {
-            match super::ambiguity::check_name(&pattern) {
+            match ambiguity::check_name(&pattern) {
                 Ok(()) => patterns.push(pattern),
                 Err(reason) => flawed.push((pattern, reason)),
             }

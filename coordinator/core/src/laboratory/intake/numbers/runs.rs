@@ -1,6 +1,7 @@
 //! Splits a name or barcode into its runs of letters and of digits.
 
-use crate::shares::pseudonyms::slide_extension_of;
+use super::dates;
+use crate::storage::materials::slide_detection::slide_extension_of;
 use microtome_proto::case_number::{fold, runs};
 
 #[derive(Debug, Clone)]
@@ -42,7 +43,7 @@ pub(crate) fn split(text: &str) -> Vec<Run> {
             is_surely_stamp: false,
         });
     }
-    super::dates::mark_stamps(&mut all);
+    dates::mark_stamps(&mut all);
     all
 }
 

@@ -6,13 +6,24 @@
 //! The wait doubles, up to eight times, for a node that was down and came back within the hour. A flapping node
 //! therefore does not cause replicas to be created and deleted repeatedly.
 
-use super::foreign_usage::ForeignUsage;
-use crate::{archive::progress::ArchiveTransfers, calls::verdicts::Verdicts, retention::reported_reads::ReportedReads};
+pub mod archive_transfers;
+pub mod call_verdicts;
+pub mod foreign_usage;
+pub mod reported_reads;
+pub mod source_reach;
+pub mod unsigned_descriptions;
+
+use super::status::{NodeStatus, NodeStatuses};
+use crate::data::records::materials::MaterialRecord;
+use archive_transfers::ArchiveTransfers;
+use call_verdicts::Verdicts;
+use foreign_usage::ForeignUsage;
 use microtome_proto::{
     Generation, MaterialId, NodeId, RunId, Timestamp,
     internal::{Heartbeat, RunBeat, node_credentials::NodeNews},
     node::{Availability, NodeReport},
 };
+use reported_reads::ReportedReads;
 use std::{
     collections::{BTreeMap, BTreeSet},
     sync::Arc,
@@ -33,10 +44,13 @@ pub struct HeartbeatTimeouts {
 
 /// Uptime after which a node's flap count is reset.
 const STABLE_AFTER_MS: u64 = 3_600_000;
+
 /// Time within which a node must report an upload assigned to it.
 pub(crate) const UPLOAD_REPORT_TIMEOUT_MS: u64 = 60_000;
+
 /// Maximum number of times that the down timeout doubles.
 const FLAPS_MAX: u32 = 3;
+
 /// How long a run prefers other nodes to one that has rejected it.
 const REJECTION_MEMORY_MS: u64 = 3_600_000;
 
@@ -101,7 +115,7 @@ pub struct NodeObservation {
     pub flaps: u32,
     pub report: NodeReport,
     pub foreign_usage: ForeignUsage,
-    /// See [`assigned_bytes`](crate::placement::room::assigned_bytes). `None` before the first heartbeat.
+    /// See [`assigned_bytes`](crate::storage::placement::room::assigned_bytes). `None` before the first heartbeat.
     pub assigned_bytes: Option<u64>,
     /// Clones and uploads in progress.
     pub incoming: BTreeMap<MaterialId, TransferProgress>,
@@ -143,10 +157,10 @@ pub struct Observations {
     pub(crate) node_news: Arc<BTreeMap<NodeId, NodeNews>>,
     pub(crate) calls: Verdicts,
     /// By space.
-    pub sources: BTreeMap<String, crate::sources::readers::SourceReach>,
+    pub sources: BTreeMap<String, source_reach::SourceReach>,
     /// Acknowledged DICOM series that are no materials yet, by each node's last report.
     pub waiting_series: BTreeMap<NodeId, usize>,
-    pub unsigned: crate::recovery::unsigned::UnsignedDescriptions,
+    pub unsigned: unsigned_descriptions::UnsignedDescriptions,
     /// Shared with the copies that long reads take.
     nodes: BTreeMap<NodeId, Arc<NodeObservation>>,
     /// Start id of each node's most recently admitted process. A process on a copied data folder has the same identity
@@ -546,4 +560,28 @@ fn forget_old<K: Ord>(failures: &mut Failures<K>, now_ms: u64, age_max_ms: u64) 
         nodes.retain(|_, failed_ms| now_ms.saturating_sub(*failed_ms) < age_max_ms);
         !nodes.is_empty()
     });
+}
+
+impl Observations {
+    /// The nodes whose statuses [`Self::source_readers`] needs.
+    pub(crate) fn nodes_for<'a>(&'a self, record: &'a MaterialRecord) -> impl Iterator<Item = &'a NodeId> {
+        let reach = record.source.as_ref().and_then(|file| self.sources.get(&file.space));
+        record
+            .replicas
+            .iter()
+            .map(|replica| &replica.node)
+            .chain(reach.into_iter().flat_map(|reach| reach.nodes.keys()))
+    }
+
+    /// The nodes that serve a material from its source. None does while it has a verified replica that is up.
+    pub(crate) fn source_readers(&self, record: &MaterialRecord, statuses: &NodeStatuses<'_>) -> Vec<&NodeId> {
+        if let Some(file) = record.present_source()
+            && let Some(reach) = self.sources.get(&file.space)
+            && !record.is_archived()
+            && !record.verified().any(|replica| statuses.is(&replica.node, NodeStatus::is_up))
+        {
+            return reach.readers(statuses);
+        }
+        Vec::new()
+    }
 }

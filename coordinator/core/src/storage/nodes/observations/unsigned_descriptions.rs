@@ -2,8 +2,7 @@
 //!
 //! One may hold a hold that a restore has lost, or be a stolen node's forgery. So it waits for an administrator's recovery.
 
-use crate::alerts::check::Check;
-use microtome_proto::{MaterialId, Timestamp, evidence::Evidence, recovery::VersionedDescription};
+use microtome_proto::{MaterialId, recovery::VersionedDescription};
 use std::collections::BTreeMap;
 
 const NAMED_MAX: usize = 20;
@@ -35,25 +34,9 @@ impl UnsignedDescriptions {
         self.0.values().any(|sources| sources.contains_key(source))
     }
 
-    pub(super) fn names(&self) -> Vec<String> {
+    pub(crate) fn names(&self) -> Vec<String> {
         let all =
             self.0.iter().flat_map(|(id, sources)| sources.keys().map(move |source| format!("{id} from {source}")));
         all.take(NAMED_MAX).collect()
-    }
-}
-
-impl UnsignedDescriptions {
-    pub(crate) fn evidence(&self, at: Timestamp) -> Option<Evidence> {
-        if self.0.is_empty() {
-            return None;
-        }
-        let summary = format!(
-            "Files with a change that no coordinator has signed: {} ({})",
-            self.0.len(),
-            self.names().join(", ")
-        );
-        let remedy = "'microtome cluster recover --dry-run' shows the changes. After a restore, accept them with 'microtome cluster \
-                      recover'. Otherwise the node may have been broken into: see events/stolen-node.md in the manual.";
-        Some(Check::new("descriptions", "", at).failed(summary, remedy))
     }
 }

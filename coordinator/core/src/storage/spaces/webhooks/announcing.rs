@@ -1,16 +1,20 @@
 //! Compares each file before and after a command, so that no list of the ways into and out of a space has to be kept.
 
-use super::{
-    apply::{enqueue, give_up_all},
-    records::SpaceWebhooks,
-};
+use super::apply::{enqueue, give_up_all};
 use crate::{
-    materials::records::{MaterialRecord, Materials},
-    standby::records::{SiteRole, is_standby},
-    state::{
-        reader::{StateError, StateReader, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        encoding::stored_records::StateError,
+        records::{
+            materials::{MaterialRecord, Materials},
+            standby::SiteRole,
+            webhooks::SpaceWebhooks,
+        },
+        state::{
+            reader::{StateReader, TableReader as _},
+            transaction::StateTransaction,
+        },
     },
+    storage::cluster::role::is_standby,
 };
 use microtome_proto::{
     MaterialId, Timestamp,

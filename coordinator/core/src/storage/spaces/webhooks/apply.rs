@@ -1,40 +1,19 @@
 //! Sets a space's webhook, and keeps its queue.
 
-use super::records::{MessageRecord, QueueRecord, SpaceMessages, SpaceWebhooks, WebhookQueues, WebhookRecord};
 use crate::{
-    apply_error::{ApplyError, ApplyResult, reject},
-    cluster::id_allocation::next_counter,
-    outcome::Outcome,
-    spaces::apply::require_space,
-    state::{
-        key_encoding,
-        reader::{StateError, TableReader as _},
-        transaction::StateTransaction,
+    data::{
+        commands::{
+            apply_error::{ApplyError, ApplyResult, reject},
+            outcome::Outcome,
+            spaces::{Fate, WebhookStep},
+        },
+        encoding::{key_encoding, stored_records::StateError},
+        records::webhooks::{MessageRecord, QueueRecord, SpaceMessages, SpaceWebhooks, WebhookQueues, WebhookRecord},
+        state::{reader::TableReader as _, transaction::StateTransaction},
     },
+    storage::{cluster::id_allocation::next_counter, spaces::lookup::require_space},
 };
 use microtome_proto::{Code, Timestamp, limits::SPACE_MESSAGES_MAX, webhook::FileMessage};
-use serde::{Deserialize, Serialize};
-
-#[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum WebhookStep {
-    /// Waiting messages go to the new URL. Without one, they and the losses are dropped.
-    Set { url: Option<String> },
-    /// Records an attempt to send a message.
-    Tried { message: u64, fate: Fate },
-    /// Ends the alert about messages that were given up.
-    ForgetLosses,
-}
-
-/// What becomes of a message after an attempt.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
-#[serde(rename_all = "snake_case")]
-pub enum Fate {
-    /// It was sent, or need not be.
-    Done,
-    RetryAt(Timestamp),
-    GivenUp,
-}
 
 pub(crate) fn apply(txn: &mut StateTransaction<'_>, at: Timestamp, space: &String, step: &WebhookStep) -> ApplyResult {
     match step {

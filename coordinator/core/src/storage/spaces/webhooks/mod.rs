@@ -5,4 +5,3 @@
 
 pub mod announcing;
 pub mod apply;
-pub mod records;

@@ -1,7 +1,7 @@
 //! Short-lived files, and the periods of places.
 
 use super::*;
-use crate::{retention::commands::RetentionCommand, tests::support::delete};
+use crate::{data::commands::retention::RetentionCommand, tests::support::delete};
 use microtome_proto::{Timestamp, deletion::DeletionKind};
 
 impl Lab {

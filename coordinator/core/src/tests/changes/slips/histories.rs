@@ -2,12 +2,11 @@
 
 use super::*;
 use crate::{
-    accounts::records::Cases,
+    data::{commands::edited::Edited, records::cases::Cases},
     tests::{
-        accounts::create_case,
+        people::accounts::create_case,
         support::{delete, histories},
     },
-    versions::Edited,
 };
 use proptest::prelude::*;
 use std::collections::{BTreeMap, BTreeSet};

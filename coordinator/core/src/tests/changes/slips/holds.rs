@@ -2,9 +2,11 @@
 
 use super::*;
 use crate::{
-    holds::records::{PlaceHolds, SpreadingHolds},
-    recovery::descriptions::merge,
-    state::transaction::StateTransaction,
+    changes::recovery::newer_descriptions::merge,
+    data::{
+        records::holds::{PlaceHolds, SpreadingHolds},
+        state::transaction::StateTransaction,
+    },
     tests::support::delete,
 };
 use microtome_proto::{Code, hold::PatchHold};

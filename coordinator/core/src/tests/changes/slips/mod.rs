@@ -9,32 +9,38 @@ mod trash;
 mod two_trashes;
 mod webhooks;
 
-use super::{
-    accounts::{case, create_user, team, user},
-    invariants,
-    support::{TestCluster, create, create_output, create_run, owned},
-};
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::owners::owner_of,
-    command::Command,
-    deletions::{
-        commands::{DeletionCommand, Way},
-        views::{self, Portion},
+    answers::deletions::{self, Portion},
+    data::{
+        commands::{
+            command::Command,
+            deletions::{DeletionCommand, Way},
+            holds::HoldCommand,
+            outcome::Outcome,
+            runs::NewRun,
+            shares::ShareCommand,
+            spaces::SpaceCommand,
+            worklist::WorklistCommand,
+        },
+        records::{
+            materials::Materials,
+            runs::RunOptions,
+            shares::Shares,
+            space_files::FilesByKey,
+            spaces::CaseOrSpace,
+            worklist::{NoteContent, Notes, Topic},
+        },
+        state::reader::TableReader as _,
     },
-    holds::places::HoldCommand,
-    materials::records::Materials,
-    outcome::Outcome,
-    runs::{commands::NewRun, records::RunOptions},
-    shares::{commands::ShareCommand, records::Shares, views::ValidShare},
-    spaces::{
-        commands::SpaceCommand,
-        records::{CaseOrSpace, FilesByKey},
+    laboratory::shares::validity::ValidShare,
+    people::{
+        access::{Action, Resource, Subject},
+        owners::owner_of,
     },
-    state::reader::TableReader as _,
-    worklist::{
-        commands::WorklistCommand,
-        records::{NoteContent, Notes, Topic},
+    tests::{
+        invariants,
+        people::accounts::{case, create_user, team, user},
+        support::{TestCluster, create, create_output, create_run, owned},
     },
 };
 use microtome_proto::{
@@ -177,7 +183,7 @@ impl Lab {
     }
 
     fn deletions(&self, caller: &Subject) -> Vec<Deletion> {
-        views::list(&self.world.view, caller, "", None, &PageQuery::default()).unwrap().items
+        deletions::list(&self.world.view, caller, "", None, &PageQuery::default()).unwrap().items
     }
 
     fn newest_deletion(&self) -> DeletionId {
@@ -185,7 +191,7 @@ impl Lab {
     }
 
     fn undo(&mut self, id: &DeletionId) -> DeletionStep {
-        let portion = views::portion(
+        let portion = deletions::portion(
             &self.world.view,
             &Subject::administrator(),
             self.world.at(),
@@ -230,6 +236,6 @@ fn move_to(id: &MaterialId, case: Option<&CaseId>) -> Command {
     Command::MoveToCase { material: id.clone(), case: case.cloned() }
 }
 
-pub(super) fn change_hold(place: &CaseOrSpace, change: Value) -> Command {
+pub(crate) fn change_hold(place: &CaseOrSpace, change: Value) -> Command {
     Command::Hold(HoldCommand::Change { place: place.clone(), change: serde_json::from_value(change).unwrap() })
 }

@@ -2,12 +2,20 @@
 
 use super::*;
 use crate::{
-    accounts::commands::AccountCommand,
-    audit::{commands::AuditCommand, reads::Read, records::Audit},
-    command::Actor,
-    erasure::{receipt, scope::Scope},
-    state::reader::{StateReader as _, Table as _},
-    tests::audit::{actions, by, entries, filters},
+    data::{
+        commands::{
+            accounts::AccountCommand,
+            audit::{AuditCommand, Read},
+        },
+        encoding::stored_records::Table as _,
+        records::{actor::Actor, audit::Audit},
+        state::reader::StateReader as _,
+    },
+    safekeeping::erasure::{receipt, scope::Scope},
+    tests::{
+        invariants,
+        safekeeping::audit::{actions, by, entries, filters},
+    },
 };
 use microtome_proto::erasure::{Erase, Erasure};
 

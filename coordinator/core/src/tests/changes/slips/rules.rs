@@ -1,7 +1,7 @@
 //! Changes that depend on a version, and the keys of results.
 
 use super::*;
-use crate::versions::Edited;
+use crate::data::commands::edited::Edited;
 use microtome_proto::Code;
 
 #[test]

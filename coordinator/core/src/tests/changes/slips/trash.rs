@@ -2,10 +2,12 @@
 
 use super::*;
 use crate::{
-    accounts::commands::AccountCommand,
-    audit::records::Audit,
-    spaces::records::{SpaceTotals, Spaces},
-    tests::{accounts::create_case, support::delete},
+    answers::deletions,
+    data::{
+        commands::accounts::AccountCommand,
+        records::{audit::Audit, space_files::SpaceTotals, spaces::Spaces},
+    },
+    tests::{people::accounts::create_case, safekeeping::audit, support::delete},
 };
 use microtome_proto::{Code, deletion::DeletionKind};
 
@@ -111,7 +113,7 @@ fn purging_a_case_takes_the_files_that_were_deleted_before_it() {
     lab.world.accept(delete_file(&slide, Way::Apart));
     lab.world.accept(delete_case(&lab.case));
     let purge = DeletionCommand::Purge { case: Some(lab.case.clone()), materials: Vec::new() };
-    crate::tests::audit::by(&mut lab.world, "admin", Command::Deletion(purge));
+    audit::by(&mut lab.world, "admin", Command::Deletion(purge));
     assert!(!lab.is_kept(&slide));
 }
 
@@ -185,7 +187,7 @@ fn chosen_files_return_inputs_first() {
         lab.world.accept(delete_file(id, Way::Apart));
     }
     let wanted = vec![result.clone(), foreign, slide.clone()];
-    let chosen = views::choose(&lab.world.view, &lab.world.as_user(&lab.ada), wanted).unwrap();
+    let chosen = deletions::choose(&lab.world.view, &lab.world.as_user(&lab.ada), wanted).unwrap();
     assert_eq!(chosen.refused.len(), 1);
     lab.world.accept(Command::Deletion(DeletionCommand::Undo { case: None, materials: chosen.removed }));
     assert!(lab.is_live(&slide) && lab.is_live(&result));
@@ -201,7 +203,7 @@ fn an_undo_says_what_gave_way() {
     lab.world.accept(Command::Deletion(DeletionCommand::GiveWay { materials: files[..2].to_vec() }));
     let id = lab.newest_deletion();
     let portion = |lab: &Lab| {
-        views::portion(&lab.world.view, &Subject::administrator(), lab.world.at(), &id, PageQuery::default(), false)
+        deletions::portion(&lab.world.view, &Subject::administrator(), lab.world.at(), &id, PageQuery::default(), false)
     };
     assert!(portion(&lab).unwrap().loss.unwrap().starts_with("2 of the files of deletion-1 cannot return"));
     lab.world.accept(Command::Deletion(DeletionCommand::GiveWay { materials: files.to_vec() }));
@@ -214,7 +216,7 @@ fn of_several_chosen_versions_the_last_gets_the_path() {
     let versions = [(); 3].map(|()| lab.upload(in_space("study", "1")));
     lab.wait(0);
     lab.world.accept(delete(&versions[2]));
-    let chosen = views::choose(&lab.world.view, &Subject::administrator(), versions.to_vec()).unwrap();
+    let chosen = deletions::choose(&lab.world.view, &Subject::administrator(), versions.to_vec()).unwrap();
     lab.world.accept(Command::Deletion(DeletionCommand::Undo { case: None, materials: chosen.removed }));
     assert_eq!(lab.under_key("1").as_ref(), versions.last());
 }

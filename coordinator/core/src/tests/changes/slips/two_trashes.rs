@@ -1,7 +1,7 @@
 //! What a cluster of 0.9.0 keeps, and the upgrade.
 
 use super::*;
-use crate::{materials::state::FileState, tests::support::delete};
+use crate::{data::records::materials::state::FileState, tests::support::delete};
 use microtome_proto::protocol::ONE_TRASH;
 
 fn lab_of_0_9() -> Lab {

@@ -2,12 +2,16 @@
 
 use super::*;
 use crate::{
-    audit::records::Audit,
-    spaces::webhooks::{
-        apply::{Fate, WebhookStep},
-        records::{QueueRecord, SpaceMessages, WebhookQueues},
+    data::{
+        commands::{
+            spaces::{Fate, WebhookStep},
+            standby::StandbyCommand,
+        },
+        records::{
+            audit::Audit,
+            webhooks::{QueueRecord, SpaceMessages, WebhookQueues},
+        },
     },
-    standby::commands::StandbyCommand,
     tests::support::hash,
 };
 use microtome_proto::{

@@ -1,24 +1,27 @@
 //! Simulated folders, and a keeper that scans them with the real comparison.
 
 use crate::{
-    annotations::{
-        commands::{AnnotationEdit, AnnotationEdits},
-        records::Annotations,
+    answers::source_upkeep::{known_files, scan_notes},
+    changes::sources::answers::refusal,
+    data::{
+        commands::{
+            annotations::{AnnotationEdit, AnnotationEdits},
+            attributes::AttributeRows,
+            command::Command,
+            outcome::Outcome,
+            sources::SourceCommand,
+            spaces::SpaceCommand,
+        },
+        encoding::key_encoding,
+        records::{
+            annotations::Annotations,
+            materials::{MaterialRecord, Materials},
+            sources::{SourceRecord, Sources, TotalsOfSources},
+            space_files::FilesByKey,
+        },
+        state::reader::TableReader as _,
     },
-    attributes::apply::AttributeRows,
-    command::Command,
-    materials::records::{MaterialRecord, Materials},
-    outcome::Outcome,
-    sources::{
-        answers::refusal,
-        commands::SourceCommand,
-        findings::findings,
-        records::{SourceRecord, Sources, TotalsOfSources},
-        roots::SourceRoot,
-        upkeep::{known_files, scan_notes},
-    },
-    spaces::{commands::SpaceCommand, records::FilesByKey},
-    state::{key_encoding, reader::TableReader as _},
+    laboratory::sources::{findings::findings, roots::SourceRoot},
     tests::{invariants, support::*},
 };
 use microtome_proto::{

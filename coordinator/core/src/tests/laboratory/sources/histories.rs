@@ -2,7 +2,7 @@
 
 use super::facility::{Bytes, Facility};
 use crate::{
-    materials::records::MaterialRecord,
+    data::records::materials::MaterialRecord,
     tests::support::{delete, histories},
 };
 use microtome_proto::{

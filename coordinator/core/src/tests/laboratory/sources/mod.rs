@@ -4,18 +4,18 @@ mod facility;
 mod histories;
 mod keeper;
 
-use super::{accounts::create_user, support::*};
 use crate::{
-    command::Command,
-    results::outdated::{Judge, Outdated},
-    retention::commands::RetentionCommand,
-    runs::records::Runs,
-    sources::commands::SourceCommand,
-    state::reader::TableReader as _,
-    worklist::{
-        commands::WorklistCommand,
-        records::{NoteContent, Topic},
+    compute::results::outdated::{Judge, Outdated},
+    data::{
+        commands::{command::Command, retention::RetentionCommand, sources::SourceCommand, worklist::WorklistCommand},
+        records::{
+            runs::Runs,
+            worklist::{NoteContent, Topic},
+        },
+        state::reader::TableReader as _,
     },
+    storage::replicas::population,
+    tests::{people::accounts::create_user, support::*},
 };
 use facility::{Bytes, Facility};
 use microtome_proto::{
@@ -362,7 +362,7 @@ fn a_population_is_not_raised_for_a_file_that_has_gone() {
     lab.remove("one/a.svs");
     lab.settle();
     let request = serde_json::from_value(serde_json::json!({ "population": 1, "all": true })).unwrap();
-    let (_, raised) = crate::placement::population::next_page(&lab.world.snapshot(), &request, lab.world.at()).unwrap();
+    let (_, raised) = population::next_page(&lab.world.snapshot(), &request, lab.world.at()).unwrap();
     assert_eq!(raised, [lab.at("one/b.svs").unwrap()]);
 }
 

@@ -2,14 +2,19 @@
 
 use super::*;
 use crate::{
-    accounts::{
-        owners::user_of,
-        records::{Invitations, ProviderRights, UsersByEmail, UsersByOwner},
-        registration_and_removal_commands::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
+    data::{
+        commands::{
+            materials::NewUpload,
+            registration_and_removal::{InvitationPass, NewUser, ProviderUser, UserLifecycleCommand},
+        },
+        records::{
+            accounts::{self, Invitations, ProviderRights, UsersByEmail, UsersByOwner},
+            materials::spec::MaterialSpec,
+            spaces::owner_text,
+        },
+        state::since,
     },
-    materials::{commands::NewUpload, spec::MaterialSpec},
-    old_data::since,
-    spaces::records::owner_text,
+    people::owners::user_of,
 };
 use microtome_proto::{InvitationId, account::INVITATIONS_MAX, space::PUBLIC, token::Parent};
 
@@ -67,7 +72,7 @@ fn sync_user(world: &mut TestCluster, person: &ProviderUser) -> UserId {
     user
 }
 
-fn user_record(world: &TestCluster, user: &UserId) -> crate::accounts::records::UserRecord {
+fn user_record(world: &TestCluster, user: &UserId) -> accounts::UserRecord {
     world.view.get_record::<Users>(user).unwrap().unwrap()
 }
 
@@ -172,7 +177,7 @@ fn an_invitation_is_invalid_after_expiry_or_when_the_inviter_loses_permission() 
     world.accept(invite(3, None, TeamRole::Member, None));
     assert_eq!(world.rejected(accept(3, &eve)), Code::Conflict);
     world.accept(add(NewUser { invitation: Some(pass(3)), ..new_user("new") }));
-    let record = crate::accounts::records::InvitationRecord {
+    let record = accounts::InvitationRecord {
         team: None,
         role: TeamRole::Member,
         email: None,

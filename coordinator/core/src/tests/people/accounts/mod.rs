@@ -3,23 +3,31 @@
 mod lifecycle;
 mod shutout;
 
-use super::support::*;
 use crate::{
-    access::{Action, Resource, Subject},
-    accounts::{
-        commands::{AccountCommand, NewCase},
-        records::{
-            Cases, DeletedCases, MaterialsByCase, Revoked, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser,
-            StoredPasswordHash, Teams, TeamsOfUser, Users, UsersByName,
+    data::{
+        commands::{
+            accounts::{AccountCommand, NewCase},
+            command::Command,
+            materials::NewUpload,
+            outcome::Outcome,
+            runs::NewRun,
         },
-        revoked_tokens,
+        records::{
+            accounts::{
+                Revoked, SessionRecord, Sessions, SessionsByExpiry, SessionsOfUser, StoredPasswordHash, Teams,
+                TeamsOfUser, Users, UsersByName,
+            },
+            cases::{Cases, DeletedCases, MaterialsByCase},
+            cluster::Meta,
+            materials::{Materials, spec::MaterialSpec},
+        },
+        state::reader::TableReader as _,
     },
-    cluster::records::Meta,
-    command::Command,
-    materials::{commands::NewUpload, records::Materials, spec::MaterialSpec},
-    outcome::Outcome,
-    runs::commands::NewRun,
-    state::reader::TableReader as _,
+    people::{
+        access::{Action, Resource, Subject},
+        accounts::revoked_tokens,
+    },
+    tests::support::*,
 };
 use microtome_proto::{
     CaseId, Code, MaterialId, NodeId, SessionId, TeamId, Timestamp, UserId,
@@ -42,7 +50,7 @@ fn password_digest(text: &str) -> StoredPasswordHash {
     StoredPasswordHash(blake3::hash(password(text).0.as_bytes()).to_hex().to_string())
 }
 
-pub(super) fn create_user(name: &str, administrator: bool) -> Command {
+pub(crate) fn create_user(name: &str, administrator: bool) -> Command {
     account(AccountCommand::CreateUser {
         request: None,
         name: name.to_owned(),
@@ -52,22 +60,22 @@ pub(super) fn create_user(name: &str, administrator: bool) -> Command {
     })
 }
 
-pub(super) fn user(world: &mut TestCluster, name: &str) -> UserId {
+pub(crate) fn user(world: &mut TestCluster, name: &str) -> UserId {
     let Outcome::User { user } = world.accept(create_user(name, false)) else { panic!() };
     user
 }
 
-pub(super) fn create_team(administrator: &UserId) -> Command {
+pub(crate) fn create_team(administrator: &UserId) -> Command {
     let (request, name, administrator) = (None, "team".to_owned(), administrator.clone());
     account(AccountCommand::CreateTeam { request, name, administrator })
 }
 
-pub(super) fn team(world: &mut TestCluster, administrator: &UserId) -> TeamId {
+pub(crate) fn team(world: &mut TestCluster, administrator: &UserId) -> TeamId {
     let Outcome::Team { team } = world.accept(create_team(administrator)) else { panic!() };
     team
 }
 
-pub(super) fn create_case(team: &TeamId, name: &str, description: &str) -> Command {
+pub(crate) fn create_case(team: &TeamId, name: &str, description: &str) -> Command {
     account(AccountCommand::CreateCase(NewCase {
         identity: None,
         request: None,
@@ -80,7 +88,7 @@ pub(super) fn create_case(team: &TeamId, name: &str, description: &str) -> Comma
     }))
 }
 
-pub(super) fn case(world: &mut TestCluster, team: &TeamId) -> CaseId {
+pub(crate) fn case(world: &mut TestCluster, team: &TeamId) -> CaseId {
     let name = format!("case {}", world.view.get_record::<Meta>(&()).unwrap().unwrap().case_last);
     let Outcome::Case { case } = world.accept(create_case(team, &name, "")) else { panic!() };
     case
@@ -98,14 +106,14 @@ fn material_in(world: &mut TestCluster, case: &CaseId, nodes: &[NodeId]) -> Mate
     material
 }
 
-pub(super) fn with_terms(wanted: StorageOptions, mut command: Command) -> Command {
+pub(crate) fn with_terms(wanted: StorageOptions, mut command: Command) -> Command {
     if let Command::CreateMaterial(NewUpload { spec: MaterialSpec { terms, .. }, .. }) = &mut command {
         *terms = wanted;
     }
     command
 }
 
-pub(super) fn set(team: &TeamId, user: &UserId, role: TeamRole) -> Command {
+pub(crate) fn set(team: &TeamId, user: &UserId, role: TeamRole) -> Command {
     account(AccountCommand::SetMember { team: team.clone(), user: user.clone(), role })
 }
 

@@ -2,9 +2,12 @@
 
 use super::*;
 use crate::{
-    accounts::{owners::owner_of, records::Invitations, registration_and_removal_commands::UserLifecycleCommand},
-    grants::leftovers,
-    shares::{commands::ShareCommand, records::Shares},
+    answers::grants::leftovers,
+    data::{
+        commands::{registration_and_removal::UserLifecycleCommand, shares::ShareCommand},
+        records::{accounts::Invitations, shares::Shares},
+    },
+    people::owners::owner_of,
 };
 use microtome_proto::{
     InvitationId, ShareId,

@@ -1,0 +1,4 @@
+//! Searches materials and cases, and presents what was found.
+
+pub mod cases;
+pub mod materials;

@@ -1,0 +1,4 @@
+//! Sets attributes, and undoes a sheet.
+
+pub mod apply;
+pub(crate) mod undo;

@@ -1,0 +1,4 @@
+//! Spreads the holds of places to their files.
+
+pub(crate) mod claims;
+pub(crate) mod places;

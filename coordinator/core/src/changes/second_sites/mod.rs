@@ -1,0 +1,4 @@
+//! Applies what `replicate` brings.
+
+pub(crate) mod apply;
+mod copied_work;

@@ -1,0 +1,4 @@
+//! Tests of the rules in [`crate::changes`].
+
+mod joint_changes;
+pub(crate) mod slips;

@@ -1,0 +1,5 @@
+//! Tests of the rules in [`crate::data`].
+
+mod limits;
+mod stored_format;
+mod upgrade;

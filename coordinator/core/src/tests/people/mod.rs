@@ -1,0 +1,3 @@
+//! Tests of the rules in [`crate::people`].
+
+pub(crate) mod accounts;
