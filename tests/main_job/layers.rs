@@ -95,18 +95,25 @@ fn uses(sources: &[Source]) -> Vec<(&Source, ModulePath)> {
         for call in source.code.split('.').skip(1) {
             let name = first_word(call);
             if call[name.len()..].starts_with('(')
-                && let Some(module) = added.get(name)
+                && let Some(owner) = added.get(name)
+                && is_visible(name, owner, source)
             {
-                uses.push((source, [module.as_slice(), &[name.to_owned()]].concat()));
+                uses.push((source, [owner.module.as_slice(), &[name.to_owned()]].concat()));
             }
         }
     }
     uses
 }
 
+fn is_visible(method: &str, owner: &Source, caller: &Source) -> bool {
+    let declaration = owner.code.lines().find(|line| line.contains(&format!("fn {method}"))).unwrap();
+    let parent = owner.module.split_last().map_or(&[][..], |(_, parent)| parent);
+    declaration.contains("pub ") || declaration.contains("pub(crate) ") || caller.module.starts_with(parent)
+}
+
 /// Finds the methods that files add to the types of other files. Only a name with an underscore that is declared once
 /// tells such a call from those of other types.
-fn added_methods(sources: &[Source]) -> BTreeMap<&str, &ModulePath> {
+fn added_methods(sources: &[Source]) -> BTreeMap<&str, &Source> {
     let mut declarations = BTreeMap::<&str, usize>::new();
     for name in sources.iter().flat_map(|source| function_names(&source.code)) {
         *declarations.entry(name).or_default() += 1;
@@ -120,7 +127,7 @@ fn added_methods(sources: &[Source]) -> BTreeMap<&str, &ModulePath> {
                 continue;
             }
             let names = function_names(block).filter(|name| name.contains('_') && declarations[name] == 1);
-            added.extend(names.map(|name| (name, &source.module)));
+            added.extend(names.map(|name| (name, source)));
         }
     }
     added
