@@ -89,7 +89,8 @@ impl Ways {
         *way == NodeWay::Direct
     }
 
-    /// Behind a tunnel, or in a home network, a node's address may belong to something else.
+    /// Behind a tunnel, or in a home network, a node's address may belong to something else. Over TLS, the certificate
+    /// identifies the node. Otherwise the node tells a random mark, which a coordinator compares.
     async fn is_the_node(&self, node: &str, relay: &str) -> bool {
         let Some(mark) = self.mark_of(node).await else { return false };
         if node.starts_with("https:") {

@@ -11,7 +11,7 @@
 //! This module deals only in indexes, keys and bytes. It must not interpret them.
 //!
 //! A snapshot writes all records, so large states take fewer: one per 5,000 to 50,000 log entries. The log is kept back
-//! to the previous snapshot.
+//! to the previous snapshot, and is purged only after the snapshot that covers it is durable.
 
 pub(crate) mod digest;
 mod error;

@@ -7,7 +7,7 @@
 //! Internally, a [`ReadAt`] supplies bytes, `tiff` parses directories, `archive` lists a slide's files, `vendor` decides which images are levels and
 //! which are associated images, `raster` locates a tile, and `jpeg` or `codec` decodes it.
 //!
-//! The crate uses no network, async runtime, clock or other Microtome crate, and reading starts no threads. Threads
+//! The crate uses no network, async runtime or clock, and of our crates only `text`. Reading starts no threads. Threads
 //! share one process-wide `decoded_piece_cache` of images that are expensive to decode.
 //!
 //! Files are untrusted. Every count, offset and length is checked against the file size or a limit (see `limits`)

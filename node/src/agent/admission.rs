@@ -1,4 +1,8 @@
 //! Gets and renews the node's own credential.
+//!
+//! The node shows the random key in its `node.json`, and gets its pass, its certificate and the public keys for users'
+//! tokens: at each start, every hour, and when the cluster's keys change. An admission key names the cluster's certificate
+//! authority, so the node shows it to no other server.
 
 use super::CALL_TIMEOUT;
 use crate::{

@@ -30,7 +30,8 @@ const SMALL_PIECE_BYTES: u64 = 64 << 10;
 
 /// Bytes per permit of the memory budget. Each body holds permits for its readahead.
 const BYTES_PER_PERMIT: u64 = SMALL_PIECE_BYTES;
-/// Permits per budget. Users and other nodes have separate budgets.
+/// Permits per budget. Users and other nodes have separate budgets. A client that stops reading holds 192 KiB, or 6 MiB once
+/// it has read the first megabytes. Large pieces get only half of a budget, so at least 1,300 such clients fit into 512 MiB.
 static BUDGET_PERMITS: LazyLock<usize> =
     LazyLock::new(|| (crate::memory_limit::budget(512 << 20) / BYTES_PER_PERMIT) as usize);
 /// How long a body may wait for permits.

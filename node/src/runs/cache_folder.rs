@@ -1,4 +1,6 @@
 //! A folder with one subfolder for each cached database or layer.
+//!
+//! What is cached gets its name only when it is durable. All of it can be fetched again.
 
 use crate::spawn_helpers::blocking;
 use microtome_pipeline::remove_tree;

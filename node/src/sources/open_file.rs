@@ -1,4 +1,7 @@
 //! One file of a source, as the leader has last described it.
+//!
+//! Until its first hash it is marked as unverified, and reads are checked against its size and times instead. Then the keeper
+//! has the same list of hashes that a replica has, and other nodes fetch that.
 
 use super::{
     Place, Sources,

@@ -21,6 +21,10 @@
 //! | `missing_files` | the bytes of all missing files |
 //! | `sync_round` | one round |
 //! | `follow` | a round after each change |
+//!
+//! The target has ids and rights of its own, and a team there has its own identity. So this makes ordinary requests, and
+//! changes or deletes only files that have a [tie](microtome_proto::copies::Tie) to an original. A copy has its original's
+//! identity, and the target remembers the last values on which the two agreed.
 
 mod agreement;
 mod annotations;

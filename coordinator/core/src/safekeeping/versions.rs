@@ -1,6 +1,7 @@
 //! The versions of the records that people edit, so that a change can depend on what its sender has seen.
 //!
 //! A version is a digest of the editable fields. Nothing is stored for it, and the cluster's own notes do not change it.
+//! The state machine compares it in the log entry of the change.
 
 use crate::{
     data::{

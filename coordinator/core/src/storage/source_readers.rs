@@ -28,7 +28,7 @@ impl SourceRecord {
 }
 
 impl ClusterSnapshot<'_> {
-    /// Returns the [readers](Observations::source_readers) with their base URLs.
+    /// Returns the [readers](crate::storage::nodes::observations::Observations::source_readers) with their base URLs.
     pub fn source_readers(&self, record: &MaterialRecord) -> Result<BTreeMap<NodeId, String>, StateError> {
         let statuses = self.holder_statuses([record])?;
         let readers = self.observations.source_readers(record, &statuses).into_iter();

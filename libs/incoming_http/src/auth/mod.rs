@@ -48,7 +48,7 @@ use std::{
 use tokio_util::sync::CancellationToken;
 use verifying_keys::{RefreshIntervals, VerifyingKeys};
 
-/// Lifetime of a server's own token, in seconds.
+/// Lifetime of a server's own token, and of a coordinator's pass for a node, in seconds.
 const SERVER_TOKEN_S: u64 = 300;
 /// Seconds for which a server reuses its token, so that receivers find it in their cache.
 const SERVER_TOKEN_REUSE_S: u64 = 60;

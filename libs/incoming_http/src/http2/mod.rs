@@ -22,7 +22,8 @@ pub(crate) const ALPN: &[u8] = b"h2";
 const STREAMS_MAX: u32 = 128;
 /// Streams that are cancelled before the server has looked at them. A viewer that jumps cancels all of its own at once.
 const EARLY_RESETS_MAX: usize = 2 * STREAMS_MAX as usize;
-/// Fills a line of 1 Gbit/s with a round trip of 60 ms.
+/// Fills a line of 1 Gbit/s with a round trip of 60 ms. So much of an unread request body is buffered, and twice that for a
+/// whole connection.
 pub(crate) const STREAM_WINDOW: u32 = 8 << 20;
 const FRAME_LEN_MAX: u32 = 256 << 10;
 const SEND_BUFFER_LEN: usize = 128 << 10;

@@ -1,4 +1,6 @@
 // Draws annotations, their captions and their handles on a canvas.
+//
+// Annotorious is not used: it is large, and its WebGL is slow without a graphics card.
 
 import type { PixelSize } from "../../pixels/scale.ts";
 import type { Point } from "../../shapes/point.ts";

@@ -1,4 +1,6 @@
 //! Moves the oldest entries from the cluster state into held materials. Nothing else removes an entry.
+//!
+//! The entries leave the state only after their file has all its replicas.
 
 use crate::{
     changes::writing::material::store_material,

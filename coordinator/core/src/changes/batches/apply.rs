@@ -1,4 +1,4 @@
-//! Batches: one run per input or group of inputs, except for inputs with a previous result.
+//! Creates and cancels batches. Each input or group of inputs gets one run, unless it has a previous result.
 
 use crate::{
     changes::{

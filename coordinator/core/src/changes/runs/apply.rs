@@ -2,7 +2,7 @@
 //!
 //! A run returns to waiting if an attempt is interrupted. It can be paused ([`crate::changes::runs::pausing`]) until its program exits and
 //! cancelled in any non-final state. An attempt's materials are either published once or deleted. A run on a slide can
-//! be split across nodes ([`shards`]).
+//! be split across nodes ([`shards`](super::shards)).
 
 use super::{
     ending::{discard_unpublished, end, fail, finish},

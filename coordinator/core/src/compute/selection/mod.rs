@@ -1,7 +1,8 @@
 //! The one way to say which files are meant. Lists, searches, batches, schedules, tables and sheets all begin here.
 //!
-//! A selection visits the groups of the search index that its caller may read. Their [rows] are loaded when a selection first
-//! needs them, so a cluster pays only for the places that are used as tables.
+//! A selection visits the groups of the search index that its caller may read. Their
+//! [rows](crate::laboratory::search::rows) are loaded when a selection first needs them, so a cluster pays only for the
+//! places that are used as tables.
 
 pub mod columns;
 mod comparison;

@@ -14,7 +14,7 @@ use microtome_proto::{
 use serde::{Deserialize, Serialize};
 
 table!(
-    /// Index: cases by [`number_in_team`], deleted ones left out.
+    /// Index: cases by [their numbers](crate::laboratory::cases::numbers::number_in_team), deleted ones left out.
     CasesByNumber, b'@', (String, CaseId) => (),
     |key| key_encoding::texts(&key.0, key.1.as_str()),
     |bytes| key_encoding::take_texts(bytes).and_then(|(number, id)| Some((number, id.parse().ok()?))),

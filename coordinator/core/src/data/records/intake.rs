@@ -46,7 +46,7 @@ table!(
 );
 
 table!(
-    /// Index: the slides in "Needs a case" by what they [await](CaseRelation::awaits).
+    /// Index: the slides in "Needs a case" by what they [await](super::materials::intake::CaseRelation::awaits).
     AwaitedKeys, 0x89, (String, MaterialId) => (),
     |key| [key_encoding::text(&key.0), key_encoding::material(&key.1)].concat(),
     |bytes| {

@@ -63,7 +63,7 @@ impl Position {
     }
 }
 
-/// The counters from which mirrored records get their ids, in the order of [`counters_of`].
+/// The counters from which mirrored records get their ids, in the order of `counters_of` in `changes::standby::pages`.
 pub type Counters = [u64; 10];
 
 /// The default is covered by no journal.

@@ -48,7 +48,7 @@ impl DeletedRecord {
 }
 
 table!(
-    /// Deleted materials, for [`DELETED_KEPT_MS`].
+    /// Deleted materials, for [`DELETED_KEPT_MS`](crate::storage::materials::tombstones::DELETED_KEPT_MS).
     DeletedMaterials, b'X', MaterialId => DeletedRecord,
     |id| key_encoding::material(id), |bytes| key_encoding::exact(key_encoding::take_material(bytes)),
     deleted_with: Nothing("it is pruned by age"),

@@ -1,4 +1,4 @@
-//! Creates, updates, disables and deletes users. After the first user, there is always an administrator who can log in.
+//! Creates, updates and disables users. After the first user, there is always an administrator who can log in.
 
 use super::{
     preconditions::{check_password_unchanged, require_enabled_user, require_user},

@@ -1,7 +1,7 @@
 //! The audit log.
 //!
-//! [`command_events`] says what each command adds, [`log`] chains and stores the entries, and [`files`] moves the
-//! oldest ones out of the cluster state.
+//! [`command_events`] says what each command adds, [`log`] chains and stores the entries, and
+//! [`files`](crate::changes::audit::files) moves the oldest ones out of the cluster state.
 
 mod account_events;
 pub mod actions;

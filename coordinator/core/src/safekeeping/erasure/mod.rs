@@ -1,4 +1,6 @@
-//! Erases a patient's data. That is a deletion for good, which also takes the texts that a deletion leaves behind.
+//! What the erasure of a patient's data takes, and what it cannot reach. `changes::erasure` carries it out.
+//!
+//! An erasure is a deletion for good, which also takes the texts that a deletion leaves behind.
 //!
 //! Each table [declares](crate::data::encoding::participation::Participation::erasure) what becomes of its records.
 

@@ -7,7 +7,7 @@ use crate::data::{
 };
 use microtome_proto::{Timestamp, cluster::Bandwidth};
 
-/// See [`MetaRecord::awaits_review`].
+/// See [`awaits_review`](crate::data::records::cluster::MetaRecord::awaits_review).
 pub fn awaits_review<V: StateReader + ?Sized>(view: &V) -> Result<bool, StateError> {
     Ok(view.get_record::<Meta>(&())?.is_some_and(|meta| meta.awaits_review()))
 }

@@ -1,4 +1,4 @@
-//! Identity, protocol version, counters and totals of the cluster.
+//! The cluster's origin, counters and settings, and its role towards another one.
 
 pub mod create_or_restore;
 pub mod id_allocation;

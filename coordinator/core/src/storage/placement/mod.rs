@@ -1,5 +1,7 @@
 //! Decides where replicas belong: one [`rule`], and one account of [`room`]. docs/reference/placement.md describes
 //! both.
+//!
+//! Previews and the reasons for a wait call the planner's own functions, so they cannot differ from what it does.
 
 pub mod absent_receiver;
 pub(crate) mod clone_target;

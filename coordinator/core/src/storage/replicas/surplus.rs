@@ -96,7 +96,8 @@ impl<'a> MaterialExaminer<'a> {
     }
 
     /// Orders replicas that are equally safe to delete; the greatest goes. Room counts only if it is scarce, and the newest
-    /// goes otherwise, so that a returning node keeps its data.
+    /// goes otherwise, so that a returning node keeps its data. One that no coordinator has ordered goes before those, and a
+    /// cordoned node counts for more than a nearly full disk.
     fn tie_break(&self, replica: &ReplicaRecord, all: &[&ReplicaRecord]) -> impl Ord + use<> {
         let is_moved = all.iter().any(|other| {
             other.replaces.as_ref() == Some(&replica.node)

@@ -1,6 +1,6 @@
 //! Spaces: files under keys, with members and quotas.
 //!
-//! A key changes in the log entry that records the first verified replica of the new material. That entry also checks
+//! A key changes in the log entry that makes the new material live, in `changes::completion`. That entry also checks
 //! `If-Match` and the quota, and deletes the material if either fails. Outputs get their keys when their run succeeds.
 
 pub(crate) mod admission;

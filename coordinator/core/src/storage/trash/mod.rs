@@ -3,6 +3,8 @@
 //! A file in the trash stays in its table with its replicas, annotations, notes and links. It
 //! [counts as deleted](crate::data::records::materials::MaterialRecord::is_deleted) for everything but the upkeep of its copies,
 //! so code that has never heard of this module treats it as gone.
+//!
+//! This module accounts for its room. Files enter it in [`removal`](crate::changes::removal), and leave it in `changes::trash`.
 
 pub mod giving_way;
 pub(crate) mod index;

@@ -40,7 +40,8 @@ impl Address {
         self.space == other.space && self.case == other.case
     }
 
-    /// Returns the start of the keys in [`Departures`]. That of a longer key in the space begins with it.
+    /// Returns the start of the keys in [`Departures`](crate::data::records::arrivals::Departures).
+    /// That of a longer key in the space begins with it.
     pub(crate) fn departure_prefix(&self, sender: Option<&Owner>) -> Vec<u8> {
         let place = key_encoding::texts(
             self.space.as_deref().unwrap_or_default(),

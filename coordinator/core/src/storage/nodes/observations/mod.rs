@@ -158,7 +158,8 @@ pub struct Observations {
     pub(crate) calls: Verdicts,
     /// By space.
     pub sources: BTreeMap<String, source_reach::SourceReach>,
-    /// Acknowledged DICOM series that are no materials yet, by each node's last report.
+    /// Acknowledged DICOM series that are no materials yet, by each node's last report. For a node that is down, `nodes rm`
+    /// therefore knows only what it has reported to this leader.
     pub waiting_series: BTreeMap<NodeId, usize>,
     pub unsigned: unsigned_descriptions::UnsignedDescriptions,
     /// Shared with the copies that long reads take.
