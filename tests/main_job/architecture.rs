@@ -1,4 +1,5 @@
-//! Checks ARCHITECTURE.md against the code: dependencies between crates, purity of the core, and links.
+//! Checks ARCHITECTURE.md and CONTRIBUTING.md against the code: dependencies between crates, purity of the core, links
+//! and examples.
 
 use serde_json::Value;
 use std::{
@@ -274,6 +275,21 @@ fn links_in_the_documentation_lead_to_existing_files_and_names() {
                 assert!(is_declared, "{}: {target} does not declare {name}", page.display());
             }
         }
+    }
+}
+
+/// An example that is a copy of the core's code compiles, and fails here when that code changes.
+#[test]
+fn the_examples_for_contributors_are_real_code() {
+    let without_spaces = |text: &str| text.split_whitespace().collect::<String>();
+    let paths = files(&root().join("coordinator/core/src"), "rs");
+    let sources: Vec<_> = paths.iter().map(|path| without_spaces(&fs::read_to_string(path).unwrap())).collect();
+    let page = fs::read_to_string(root().join("CONTRIBUTING.md")).unwrap();
+    let examples: Vec<_> = page.split("```rust").skip(1).map(|rest| rest.split("```").next().unwrap()).collect();
+    assert!(!examples.is_empty(), "CONTRIBUTING.md has lost its examples");
+    for example in examples {
+        let code = without_spaces(example);
+        assert!(sources.iter().any(|source| source.contains(&code)), "the core does not have this example:{example}");
     }
 }
 
