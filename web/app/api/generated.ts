@@ -377,8 +377,8 @@ export interface CreateSchedule {
 }
 export interface CreateToken {
   expires_in_s?: number;
-  scope?: TicketRight[] | null;
-  user?: string | null;
+  scope?: TicketRight[];
+  user?: string;
 }
 export interface ForgottenPassword {
   user: string;
