@@ -311,16 +311,7 @@ async fn the_only_copy_of_an_unknown_file_blocks_removal_and_keeps_its_hold() {
 
 async fn hold(cluster: &Cluster, id: &MaterialId) {
     run(cluster, &["materials", "hold", id.as_str(), "--legal", "Claim 17"]);
-    wait_for_stored_hold(cluster, id).await;
-}
-
-async fn wait_for_stored_hold(cluster: &Cluster, id: &MaterialId) {
-    let holder = cluster.nodes.iter().find(|node| Cluster::holds(node, id)).unwrap();
-    eventually("the hold is beside the replica", || async {
-        let manifest = holder.data_dir.join(format!("materials/{id}/manifest.json"));
-        fs::read_to_string(manifest).seen().filter(|text| text.contains("Claim 17"))
-    })
-    .await;
+    cluster.wait_until_idle().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -391,7 +382,13 @@ async fn protocol_7_from_its_backup_and_archive() {
     let mut cluster = start_protocol_7(dir.path()).await;
     let all = cluster.client.materials(&PageQuery::default()).await.unwrap().items;
     assert_eq!(all.len(), 4);
-    wait_for_stored_hold(&cluster, &all.iter().find(|material| material.name == "held").unwrap().id).await;
+    let held = &all.iter().find(|material| material.name == "held").unwrap().id;
+    // That version did not store it there. Nothing is pending for it until the protocol has been raised.
+    eventually("the hold is beside the replica", || async {
+        let manifest = cluster.nodes[0].data_dir.join(format!("materials/{held}/manifest.json"));
+        fs::read_to_string(manifest).seen().filter(|text| text.contains("Claim 17"))
+    })
+    .await;
 
     lose_coordinators(&mut cluster);
     restore(&cluster, &[dir.path().join("cluster.backup").to_str().unwrap()]);
