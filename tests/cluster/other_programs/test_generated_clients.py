@@ -1,5 +1,6 @@
 """Clients that are generated from /openapi.json do an application's job, with only a service account's token."""
 
+import base64
 import importlib
 import inspect
 import io
@@ -17,15 +18,11 @@ import httpx
 import numpy as np
 import pytest
 import tifffile
+from manual_pages import blocks
 from servers import Cluster, eventually
 from slide_writing import picture
 
 PIXELS = np.pad(picture(256, 256), [(128, 128), (128, 128), (0, 0)], constant_values=245)
-# The manual's setting. The hooks would only format the code.
-PYTHON_SETTINGS = {
-    "content_type_overrides": {"application/offset+octet-stream": "application/octet-stream"},
-    "post_hooks": [],
-}
 
 
 @pytest.fixture(scope="module")
@@ -62,14 +59,16 @@ def described_operations(cluster):
 @pytest.fixture(scope="module")
 def generated(cluster):
     """The Python package, with its operations in `api`, whatever their tags."""
-    (cluster.folder / "settings.json").write_text(json.dumps(PYTHON_SETTINGS))
-    options = ["--path=openapi.json", "--config=settings.json", "--meta=none", "--output-path=microtome_client"]
+    (settings,) = blocks("guide/application.md", "yaml")
+    (cluster.folder / "tus.yml").write_text(settings)
+    project = cluster.folder / "microtome-client"
+    options = ["--path=openapi.json", "--config=tus.yml"]
     succeed(cluster.folder, sys.executable, "-m", "openapi_python_client", "generate", "--fail-on-warning", *options)
     with pytest.MonkeyPatch.context() as patch:
-        patch.syspath_prepend(cluster.folder)
+        patch.syspath_prepend(project)
         package = importlib.import_module("microtome_client")
         api = {}
-        for module in pkgutil.walk_packages([str(cluster.folder / "microtome_client/api")], "microtome_client.api."):
+        for module in pkgutil.walk_packages([str(project / "microtome_client/api")], "microtome_client.api."):
             if not module.ispkg:
                 api[module.name.rpartition(".")[2]] = importlib.import_module(module.name)
         yield SimpleNamespace(
@@ -107,16 +106,20 @@ def test_python_does_the_job(cluster, application, generated):
     assert created.state == models.MaterialState.RECEIVING
     assert created.upload_url.startswith(application.node["url"])
 
-    def send(offset):
+    def send(offset, **more):
         return api.append_to_upload.sync_detailed(
             created.id,
             client=with_ticket(application.node["url"], httpx.URL(created.upload_url).params["token"]),
             body=generated.File(io.BytesIO(slide[offset:])),
             tus_resumable=models.AppendToUploadTusResumable("1.0.0"),
             upload_offset=str(offset),
+            **more,
         )
 
     assert code(send(1).parsed) == models.Code.OFFSET_MISMATCH
+    damaged = send(0, upload_checksum=f"sha1 {base64.b64encode(bytes(20)).decode()}")
+    assert damaged.status_code == 460
+    assert code(damaged.parsed) == models.Code.CHECKSUM_MISMATCH
     assert send(0).status_code == 204
 
     def show():
