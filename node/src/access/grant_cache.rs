@@ -200,7 +200,10 @@ fn cache<K: Hash + Eq + Send + Sync + 'static, V: Clone + Send + Sync + 'static>
     Cache::builder().max_capacity(CACHE_CAPACITY).time_to_live(ANSWER_TTL).build()
 }
 
-/// Identifies a verified token, and is quicker to hash than all of it.
+/// Returns the end of the signature. It identifies a verified token, and is quicker to hash for each tile than all of it.
 fn signature(caller: &Caller) -> &str {
-    caller.token().and_then(|token| token.rsplit('.').next()).unwrap_or_default()
+    /// About 180 bits. The shortest signature has 43 characters.
+    const LEN: usize = 32;
+    let token = caller.token().unwrap_or_default();
+    token.get(token.len().saturating_sub(LEN)..).unwrap_or(token)
 }
