@@ -175,7 +175,7 @@ def test_the_ticket_of_a_complete_upload_stays_revoked(tmp_path: Path) -> None:
     """After 15 minutes, it answered HEAD again."""
     source = Path(__file__).parents[2] / "support/clock.c"
     subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "clock.so", source], check=True)
-    (tmp_path / "offset").write_bytes(struct.pack("q", 30 * 86_400 * 10**9))
+    (tmp_path / "offset").write_bytes(struct.pack("q", 1800 * 10**9))
     with Application(tmp_path) as app:
         revoked = app.create()
         kept = app.create()
@@ -192,6 +192,8 @@ def test_the_ticket_of_a_complete_upload_stays_revoked(tmp_path: Path) -> None:
         later = {"LD_PRELOAD": str(tmp_path / "clock.so"), "MICROTOME_CLOCK": str(tmp_path / "offset")}
         app.start("coordinator", "coordinators", "serve", TEST_SHORT_TIMERS="cleanup", **later)
         app.wait_until_ready("coordinator", app.url)
+        # Nothing expires until another server confirms the time.
+        app.start_node(0, **later)
         time.sleep(3)  # Until the coordinator has dropped the revocations that have ended.
         assert is_refused(revoked) and not is_refused(kept)
 
