@@ -184,7 +184,9 @@ fn list_problem(error: PresentError) -> Problem {
 }
 
 /// Does long work outside the threads that serve requests.
-async fn compute<T: Send + 'static>(work: impl FnOnce() -> Result<T, Problem> + Send + 'static) -> Result<T, Problem> {
+async fn on_other_thread<T: Send + 'static>(
+    work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
+) -> Result<T, Problem> {
     tokio::task::spawn_blocking(work)
         .await
         .map_err(|error| Problem::new(Code::Internal, format!("a computation has failed: {error}")))?

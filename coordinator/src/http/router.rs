@@ -20,8 +20,7 @@ use crate::http::{
     storage::{
         internal::{self, raft},
         materials::former_ids,
-        relay::{entry, members},
-        s3,
+        relay, s3,
         spaces::{migrated_url_redirects, put_file},
         swift, uploads,
     },
@@ -50,7 +49,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
         "/internal/v1/admissions",
         admission.route_layer(from_fn_with_state(app.tls.clone(), microtome_incoming_http::tls::require_tls)),
     );
-    open = open.route(CHECK_PATH, get(members::check_mark));
+    open = open.route(CHECK_PATH, get(relay::check_mark));
     let mut routed = BTreeSet::new();
     for operation in tags::all().into_iter().flat_map(|tag| tag.operations) {
         let declared = Arc::new(operation.declared_parts());
@@ -95,7 +94,7 @@ pub(crate) fn router(app: &Arc<App>, metrics: &Metrics, tracer: &Tracer, console
     Router::new()
         .fallback_service(tracer.instrument(all))
         .layer(from_fn_with_state(Arc::clone(app), former_ids::follow))
-        .layer(from_fn_with_state(Arc::clone(app), entry::middleware))
+        .layer(from_fn_with_state(Arc::clone(app), relay::middleware))
 }
 
 type Route = MethodRouter<Arc<App>>;

@@ -5,15 +5,17 @@ use crate::cluster::analysis::mock_mail_and_webhook::Sink;
 use microtome_coordinator::{
     Config,
     core::{
-        accounts::{
-            commands::AccountCommand,
-            records::StoredPasswordHash,
-            registration_and_removal_commands::{NewUser, UserLifecycleCommand},
-        },
         apply::apply,
-        command::{Command, Proposal},
-        outcome::Outcome,
-        state::reader::MemoryState,
+        data::{
+            commands::{
+                accounts::AccountCommand,
+                command::{Command, Proposal},
+                outcome::Outcome,
+                registration_and_removal::{NewUser, UserLifecycleCommand},
+            },
+            records::accounts::StoredPasswordHash,
+            state::reader::MemoryState,
+        },
     },
 };
 use microtome_proto::{ClusterId, Timestamp, protocol::PROTOCOL};

@@ -7,14 +7,18 @@ use super::{
 use microtome_slide::ReadAt;
 use std::path::{Path, PathBuf};
 
+/// The files in which the parts of a slide are looked for: those on a disk, or those of a source.
 pub trait FileTree {
+    /// Returns `None` for a file that cannot be read.
     fn open(&self, file: &Path) -> Option<Box<dyn ReadAt + '_>>;
 
     /// Whether there is such a file or folder.
     fn has(&self, path: &Path) -> bool;
 
+    /// Lists what lies directly in a folder.
     fn names_in(&self, folder: &Path) -> Vec<PathBuf>;
 
+    /// Whether the file is a DICOM instance.
     fn is_dicom(&self, file: &Path) -> bool;
 }
 

@@ -1,6 +1,6 @@
 //! `/v1/batches` and `/v1/schedules`.
 
-use super::handlers;
+use super::{handlers, schedules};
 use crate::{
     core::people::access::Action,
     http::{

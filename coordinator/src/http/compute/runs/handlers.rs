@@ -1,7 +1,7 @@
 //! `/v1/runs`.
 
 use crate::{
-    control::notifications::{self, recipient_validation},
+    control::notifications,
     core::{
         compute::{
             batches::input_folder_summary::folder_required,
@@ -238,7 +238,7 @@ impl App {
 
     /// Checks that all notification recipients are allowed.
     pub(crate) fn check_notify(&self, notify: &[String]) -> Result<(), Problem> {
-        recipient_validation::check(notify, &self.config.messages).map_err(validate::bad_request)
+        notifications::check(notify, &self.config.messages).map_err(validate::bad_request)
     }
 
     /// Notifies the nodes of a run and of its shards.

@@ -1,6 +1,6 @@
 //! `/v1/runs` and `/v1/events`.
 
-use super::handlers;
+use super::{handlers, logs};
 use crate::{
     core::people::access::Action,
     http::{

@@ -9,7 +9,8 @@ use crate::{
         },
     },
     http::{
-        App, Shared, access::RequestActor, compute, safekeeping::audit::clinical_data::Reader, validate::bad_request,
+        App, Shared, access::RequestActor, on_other_thread, safekeeping::audit::clinical_data::Reader,
+        validate::bad_request,
     },
 };
 use axum::{Extension, extract::State};
@@ -39,7 +40,7 @@ pub(super) async fn correct(
     let _turn = app.spool.turn.lock().await;
     let chosen = app.select(&caller, selection.clone(), Among::Current).await?;
     let all = app.select_places(&caller, &selection).await?;
-    let (commands, report) = compute(move || {
+    let (commands, report) = on_other_thread(move || {
         let mut describing = Describing::new(&all, &chosen.files);
         describing.correct(&request)?;
         let (commands, report) = describing.finish();

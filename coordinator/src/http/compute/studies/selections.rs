@@ -11,7 +11,7 @@ use crate::{
         storage::cluster::lookup::awaits_review,
     },
     http::{
-        App, Shared, compute, list_problem,
+        App, Shared, list_problem, on_other_thread,
         response_url_rewriting::json_for,
         safekeeping::audit::clinical_data::{Reader, places_of_rows},
         storage::spaces::unicode::has_space,
@@ -48,7 +48,7 @@ pub(super) async fn list(
         let inputs = inputs_of(&app, &subject, batch.clone()).await?;
         selected.files.retain(|file| inputs.contains(&file.id));
     }
-    compute(move || {
+    on_other_thread(move || {
         let (mut page, files) = selected.page(&prefix, &order, &query).map_err(list_problem)?;
         let is_described = order.described == Some(true);
         let mut described = PageCells::new(&selected);

@@ -14,9 +14,8 @@ use crate::{
     http::{
         App, Shared,
         access::RequestActor,
-        compute,
         json_lines::{self, ProgressQuery},
-        list_problem,
+        list_problem, on_other_thread,
         safekeeping::audit::clinical_data::Reader,
         spool::SpooledFile,
         storage::spaces::unicode::nfc,
@@ -96,7 +95,7 @@ impl Attachment {
         let sheet = Timestamp::now();
         let own = Arc::clone(&self);
         let Planned { sheet: mut plan, changes, descriptions } =
-            compute(move || own.plan(file, selected, &all, sheet)).await?;
+            on_other_thread(move || own.plan(file, selected, &all, sheet)).await?;
         let is_complete = plan.report.ambiguous.count == 0 && plan.report.changes.refused.count == 0;
         if self.options.dry_run == Some(true) || !(is_complete || self.options.partial == Some(true)) {
             return Ok(plan.report);

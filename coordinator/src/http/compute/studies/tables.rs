@@ -8,9 +8,9 @@ use crate::{
         safekeeping::audit::reads::places_of_batch,
     },
     http::{
-        App, Shared, compute, json_lines,
+        App, Shared, json_lines,
         laboratory::annotations::slide_lookup,
-        list_problem,
+        list_problem, on_other_thread,
         safekeeping::audit::clinical_data::{Reader, places_of_rows},
         validate::bad_request,
     },
@@ -56,7 +56,7 @@ pub(super) async fn get(
         if !app.read_local(|snapshot| snapshot.has_scopes())? {
             return Err(Problem::new(Code::NotReady, "the runs of an earlier version are still being indexed"));
         }
-        compute(move || {
+        on_other_thread(move || {
             reader.got_table(places_of_rows(&selected.files), &conditions);
             Ok(ResultTable::of_selection(selected, &query))
         })
@@ -65,7 +65,7 @@ pub(super) async fn get(
     let pieces = stream::unfold(Some((app, caller, table)), |running| async move {
         let (app, caller, mut table) = running?;
         add_pixel_sizes(&app, &mut table).await;
-        let step = compute(move || {
+        let step = on_other_thread(move || {
             let lines = table.step(&**app.group.state(), &app.subject(&caller)?).map_err(list_problem)?;
             let has_ended = matches!(lines.last(), Some(TableLine::End(_)));
             Ok((encode(&lines), if has_ended { None } else { Some((app, caller, table)) }))

@@ -11,7 +11,9 @@ use crate::{
         data::commands::command::Command,
         people::access::Action,
     },
-    http::{App, Shared, access::RequestActor, compute, list_problem, safekeeping::audit::clinical_data::Reader},
+    http::{
+        App, Shared, access::RequestActor, list_problem, on_other_thread, safekeeping::audit::clinical_data::Reader,
+    },
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::{
@@ -57,7 +59,7 @@ pub(super) async fn undo(
     }
     plan.report.stored = true;
     let all = app.select_places(&caller, &selection).await?;
-    let (commands, report) = compute(move || {
+    let (commands, report) = on_other_thread(move || {
         let mut describing = Describing::new(&all, &plan.files);
         for column in &plan.report.overwritten {
             describing.add(&column.name, &NewValues::new(), false);
@@ -74,9 +76,10 @@ async fn plan(app: &Arc<App>, caller: &Caller, selection: &Selection) -> Result<
     let all = app.select_places(caller, selection).await?;
     let trashed = app.select(caller, Selection::new(selection.space.clone(), None, None), Among::Trash).await?;
     let state = Arc::clone(app.group.state());
-    let plan =
-        compute(move || UndoPlan::of(&chosen, &all, &trashed, &*state).map_err(|error| list_problem(error.into())))
-            .await?;
+    let plan = on_other_thread(move || {
+        UndoPlan::of(&chosen, &all, &trashed, &*state).map_err(|error| list_problem(error.into()))
+    })
+    .await?;
     plan.ok_or_else(|| {
         Problem::new(
             Code::NotFound,

@@ -3,7 +3,7 @@
 use super::{handlers::annotated_material, slide_lookup::frame_for};
 use crate::{
     core::{data::records::annotations::AnnotationRecord, laboratory::annotations::pages},
-    http::{App, Shared, compute},
+    http::{App, Shared, on_other_thread},
 };
 use axum::{
     body::Body,
@@ -40,8 +40,9 @@ pub(super) async fn export(
     let bounds = frame_for(&app, &material, origin).await?.and_then(|slide| slide.bounds_offset);
     let offset = bounds.filter(|_| origin == Some(AnnotationOrigin::Bounds)).unwrap_or_default().map(|by| -by);
     let export = Export { app, material, offset, last_id: None, separator: "", has_ended: false };
-    let pieces =
-        stream::try_unfold(export, |mut export| compute(move || Ok(export.next_piece()?.map(|piece| (piece, export)))));
+    let pieces = stream::try_unfold(export, |mut export| {
+        on_other_thread(move || Ok(export.next_piece()?.map(|piece| (piece, export))))
+    });
     let bounds = bounds.map(|[x, y]| [(BOUNDS_OFFSET_HEADER, format!("{x},{y}"))]);
     Ok(([(header::CONTENT_TYPE, GEOJSON)], bounds, Body::from_stream(pieces)).into_response())
 }

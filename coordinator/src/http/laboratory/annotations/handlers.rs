@@ -24,7 +24,7 @@ use crate::{
     http::{
         App, Shared,
         access::{RequestActor, forbidden},
-        compute,
+        on_other_thread,
         people::users::handlers::unexpected,
         safekeeping::audit::clinical_data::{READ_ANNOTATIONS, Reader},
         validate,
@@ -80,7 +80,7 @@ pub(in crate::http) async fn repaired_page(mut page: AnnotationPage) -> Result<a
     if page.items.is_empty() {
         return Ok(axum::Json(page));
     }
-    compute(move || {
+    on_other_thread(move || {
         page.items.iter_mut().filter_map(|item| item.feature.as_mut()).for_each(repair_stored);
         Ok(axum::Json(page))
     })

@@ -16,8 +16,8 @@ use crate::{
     http::{
         App, Shared,
         access::RequestActor,
-        compute,
         json_lines::{self, ProgressQuery},
+        on_other_thread,
         spool::SpooledFile,
     },
 };
@@ -65,7 +65,7 @@ impl Import {
         let slide = frame_for(&app, &id, options.origin).await?;
         let _turn = self.app.spool.turn.lock().await;
         let planning = move || Ok(plan_import(&mut BufReader::new(file), stored(&app, &id)?, slide.as_ref(), options)?);
-        let ImportPlan { edits, mut report } = compute(planning).await?;
+        let ImportPlan { edits, mut report } = on_other_thread(planning).await?;
         if options.dry_run != Some(true) {
             // Sending and waiting may have taken minutes.
             self.app.require_on(&self.app.subject(&self.caller)?, Action::Annotate, &self.id)?;

@@ -16,10 +16,7 @@ use crate::{
         laboratory::annotations::pages,
         people::access::{Action, Subject},
     },
-    http::{
-        App,
-        compute::{self, runs::handlers::check_object},
-    },
+    http::{App, compute::runs::handlers::check_object, on_other_thread},
 };
 use microtome_annotation::{ClassMember, member_of_class, region_of};
 use microtome_proto::{
@@ -104,7 +101,7 @@ impl App {
             self.require_on(subject, Action::ReadAnnotations, slide)?;
             let record = self.read_state(|view| pages::current(view, slide, id))?;
             let missing = bad_run(format!("{name}: {slide} has no annotation '{id:.60}' with an area"));
-            *value = compute(move || {
+            *value = on_other_thread(move || {
                 record.and_then(|record| named_region(&record.id, &feature_of(&record)?, None)).ok_or(missing)
             })
             .await?;
@@ -173,7 +170,7 @@ impl App {
             let Some(last) = page.last() else { break };
             after = Some(last.id.clone());
             let class = wanted.class.clone();
-            found = compute(move || Ok(found.with(&page, &class))).await?;
+            found = on_other_thread(move || Ok(found.with(&page, &class))).await?;
             if found.len > BATCH_LEN_MAX {
                 return Err(wanted.too_many());
             }
@@ -191,7 +188,7 @@ impl App {
                 "the annotations of {slide} lie in several planes: analyse each annotation by itself"
             )));
         }
-        let union = compute(move || Ok(region_of(&json!({ "geometry": { "geometries": regions } })))).await?;
+        let union = on_other_thread(move || Ok(region_of(&json!({ "geometry": { "geometries": regions } })))).await?;
         let Some(mut region) = union else { return Ok(Vec::new()) };
         region["class"] = json!(wanted.class.trim());
         region[OUTLINES] = json!(found.outlines.digest());

@@ -2,7 +2,10 @@
 
 use crate::{
     core::{
-        answers::worklist::{person, user_by_name_or_id, with_progress},
+        answers::{
+            search::{cases, materials},
+            worklist::{person, user_by_name_or_id, with_progress},
+        },
         compute::selection::Among,
         data::{
             records::materials::MaterialsByAge,

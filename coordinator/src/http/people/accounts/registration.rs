@@ -6,7 +6,7 @@
 use crate::{
     control::{
         Control,
-        notifications::{self, AccountMailer, recipient_validation},
+        notifications::{self, AccountMailer},
     },
     core::{
         data::{
@@ -309,7 +309,7 @@ impl App {
         if !self.registrations.mailer.can_send() {
             return Err(no_mail_server("ask an administrator of the cluster"));
         }
-        recipient_validation::check(&[format!("mailto:{email}")], &self.config.messages).map_err(validate::bad_request)
+        notifications::check(&[format!("mailto:{email}")], &self.config.messages).map_err(validate::bad_request)
     }
 
     /// Applies the limit for account e-mails, and for registrations that nobody has invited.

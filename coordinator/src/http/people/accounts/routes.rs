@@ -1,6 +1,6 @@
 //! `/v1/login`, `/v1/register`, `/v1/logout`, `/v1/me` and `/v1/tokens/revoke`.
 
-use super::{me, registration, tokens};
+use super::{login, me, registration, tokens};
 use crate::{
     core::people::access::Action,
     http::{

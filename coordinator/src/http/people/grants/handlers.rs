@@ -2,7 +2,7 @@
 
 use crate::{
     core::{
-        answers::grants::list,
+        answers::grants::{leftovers, list},
         data::{
             commands::{accounts::AccountCommand, command::Command},
             records::accounts::Sessions,

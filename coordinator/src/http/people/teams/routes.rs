@@ -1,6 +1,6 @@
 //! `/v1/teams`, `/v1/invitations`, `/v1/people` and `/v1/cases`.
 
-use super::{handlers, invitations};
+use super::{cases, handlers, invitations};
 use crate::{
     core::people::access::Action,
     http::{

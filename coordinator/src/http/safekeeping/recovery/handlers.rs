@@ -11,7 +11,7 @@ use crate::{
             state::reader::TableReader as _,
         },
         people::access::{Action, Subject},
-        safekeeping::recovery::review::restore_state,
+        safekeeping::recovery::{descriptions, review::restore_state},
     },
     http::{App, Shared, access::RequestActor, validate},
 };

@@ -1,7 +1,7 @@
 //! `/v1/cluster/backup`: streams the cluster state as one file, and learns whether that can be read.
 
 use crate::{
-    backup::{self, BackupHeader, file},
+    backup::{self, BackupHeader},
     core::data::{
         commands::{alerts::AlertCommand, command::Command},
         records::cluster::Meta,
@@ -42,7 +42,7 @@ pub(crate) async fn show(
     let (sender, receiver) = mpsc::channel(CHUNKS_MAX);
     let state = Arc::clone(app.group.state());
     let mut to = BufWriter::with_capacity(CHUNK_LEN, ChunkWriter(sender.clone()));
-    let writing = spawn_blocking(move || file::write(&state, header, &mut to).map(drop));
+    let writing = spawn_blocking(move || backup::write(&state, header, &mut to).map(drop));
     tokio::spawn(async move {
         match writing.await.unwrap_or_else(|error| Err(io::Error::other(error))) {
             Ok(()) if request.method == Method::HEAD => {}

@@ -17,7 +17,7 @@ use crate::{
         laboratory::arrivals::lookup::successor,
         people::access::{Action, Resource, Subject},
     },
-    http::{App, Shared, access::RequestActor, compute, validate::bad_request},
+    http::{App, Shared, access::RequestActor, on_other_thread, validate::bad_request},
 };
 use axum::{Extension, extract::State};
 use microtome_incoming_http::extract::{Json, Query};
@@ -54,7 +54,7 @@ pub(super) async fn delete(
     let examining = {
         let app = Arc::clone(&app);
         let way = way.clone();
-        compute(move || Ok(materials.into_iter().map(|id| examine(&app, &subject, id, &way)).collect()))
+        on_other_thread(move || Ok(materials.into_iter().map(|id| examine(&app, &subject, id, &way)).collect()))
     };
     let mut files: Vec<Doomed> = examining.await?;
     let mut allowed: Vec<_> = files.iter_mut().filter(|file| file.fate.problem.is_none()).collect();
