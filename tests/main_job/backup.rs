@@ -6,13 +6,8 @@ use crate::{
 };
 use microtome_proto::{MaterialId, material::Material, page::PageQuery, review::EndReview};
 use serde_json::{Value, json};
-use std::{
-    fs,
-    os::unix::fs::PermissionsExt as _,
-    path::Path,
-    process::{Output, Stdio},
-};
-use test_servers::{Seen as _, saw};
+use std::{fs, os::unix::fs::PermissionsExt as _, path::Path, process::Output};
+use test_servers::{Process, Seen as _, saw};
 
 const SECRET: &str = "a secret for tests of backups";
 const PASSWORD: &str = "correct horse battery";
@@ -206,7 +201,7 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     let own = std::process::id().to_string();
     let args = ["coordinator", "--id", "4", "--coordinator", &first, "--coordinator", &fourth];
     let mut new = cluster.program(&[&args[..], &["--data-dir", "coordinator-4", "--exit-with-parent", &own]].concat());
-    let mut new = new.stdout(Stdio::null()).stderr(Stdio::null()).spawn().unwrap();
+    let _new = Process::start(&mut new, &cluster.dir.path().join("coordinator-4.log")).unwrap();
     eventually("another coordinator is added", || async {
         cluster.command(&["coordinators", "add", "4", &format!("http://{address}")]).status.success().then_some(())
     })
@@ -222,8 +217,6 @@ async fn the_survivor_of_a_lost_majority_becomes_the_only_coordinator_and_loses_
     .await;
     let ready = cluster.http.get(format!("{}/readyz", cluster.coordinators[0].url)).timeout(TEST_TIMEOUT).send().await;
     assert_eq!(ready.unwrap().status(), 200);
-    new.kill().unwrap();
-    new.wait().unwrap();
 }
 
 /// Returns whether each of a link, a token and no credential at all reads the file, from the coordinator or the node.

@@ -5,12 +5,8 @@ use crate::support::{
     slides,
 };
 use serde_json::Value;
-use std::{
-    fs,
-    io::{BufRead as _, BufReader},
-    path::Path,
-    process::{Command, Stdio},
-};
+use std::{fs, path::Path, process::Command};
+use test_servers::Process;
 
 fn demo(folder: &Path, port: &str) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_microtome"));
@@ -34,12 +30,13 @@ async fn the_demonstration_takes_a_port_and_says_once_that_it_is_not_optimised()
     assert!(refusal(dir.path(), &port).contains(&format!("cannot listen on port {port}")));
     drop(occupant);
 
-    let mut running = demo(dir.path(), &port).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
-    let line = BufReader::new(running.stdout.take().unwrap()).lines().next();
+    let running = Process::start(&mut demo(dir.path(), &port), &dir.path().join("output.log")).unwrap();
+    running.wait_for_log(r#""holders":"#).unwrap();
     let response = Cluster::fresh_http().get(format!("http://127.0.0.1:{port}/v1")).send().await;
-    running.kill().unwrap();
-    let notes = String::from_utf8(running.wait_with_output().unwrap().stderr).unwrap();
-    let ready: Value = serde_json::from_str(&line.expect(&notes).unwrap()).unwrap();
+    let notes = running.log();
+    drop(running);
+    let line = notes.lines().find(|line| line.contains(r#""holders":"#)).unwrap();
+    let ready: Value = serde_json::from_str(line).unwrap();
     assert_eq!(ready["server"], format!("http://127.0.0.1:{port}"), "{notes}");
     assert_eq!(response.unwrap().status(), 200);
 

@@ -12,10 +12,10 @@ use serde_json::{Value, json};
 use std::{
     fs,
     path::PathBuf,
-    process::{Child, Command, Output, Stdio},
+    process::{Command, Output},
 };
 use tempfile::TempDir;
-use test_servers::{Seen as _, free_port, saw};
+use test_servers::{Process, Seen as _, free_port, saw};
 
 /// Unpacks an archive of the folder `stored`.
 pub fn unpack(archive: &str) -> TempDir {
@@ -36,7 +36,7 @@ pub struct Site {
     /// Gives a process the time of `clocks`.
     environment: Vec<(String, String)>,
     token: String,
-    servers: Vec<Child>,
+    servers: Vec<Process>,
 }
 
 impl Site {
@@ -77,7 +77,7 @@ impl Site {
     pub async fn serve(mut self, state: &str) -> Self {
         let line =
             format!("serve --data {state}/serve --listen {} slides --moved-from {}", self.address, self.made("slides"));
-        self.servers.push(self.command(&line).stdout(Stdio::null()).spawn().unwrap());
+        self.start("serve", self.command(&line));
         self.log_in().await
     }
 
@@ -102,10 +102,14 @@ impl Site {
         let coordinator = self.command(&format!("coordinators {flags}-coordinator --id 1"));
         let mut node = self.command(&format!("nodes {flags}-node --listen 127.0.0.1:{}", free_port()));
         node.env_remove("MICROTOME_AUTH_SECRET");
-        for mut server in [coordinator, node] {
-            self.servers.push(server.stdout(Stdio::null()).spawn().unwrap());
-        }
+        self.start("coordinator", coordinator);
+        self.start("node", node);
         self.log_in().await
+    }
+
+    fn start(&mut self, name: &str, mut command: Command) {
+        let log = self.path(&format!("today-{name}.log"));
+        self.servers.push(Process::start(&mut command, &log).unwrap());
     }
 
     async fn log_in(mut self) -> Self {
@@ -223,9 +227,11 @@ impl Site {
 
 impl Drop for Site {
     fn drop(&mut self) {
-        for server in &mut self.servers {
-            let _ = server.kill();
-            let _ = server.wait();
+        // They end before their folder goes.
+        for server in self.servers.drain(..) {
+            if std::thread::panicking() {
+                eprintln!("{}", server.log());
+            }
         }
     }
 }
