@@ -7,6 +7,7 @@ mod support;
 #[path = "../../analysis/src/test_slides.rs"]
 mod tiff_builder;
 
+mod absent_coordinator;
 mod checksums;
 mod clones;
 mod colours;

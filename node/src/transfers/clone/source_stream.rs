@@ -14,11 +14,15 @@ use futures_util::{
     stream::{self, BoxStream},
 };
 use microtome_client::{ByteStream, ClientError};
-use microtome_proto::{Code, MaterialId, internal::ARCHIVE_SOURCE_PREFIX, token::Transfer};
-use std::{ops::Range, time::Duration};
+use microtome_proto::{
+    Code, MaterialId,
+    internal::{ARCHIVE_SOURCE_PREFIX, timer::Timer},
+    token::Transfer,
+};
+use std::ops::Range;
 
-/// Timeout for the start of a node's response.
-const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
+/// Timeout for the start of a node's response. It outlasts the time for which a node waits for an upload's bytes.
+const RESPONSE_TIMEOUT: Timer = Timer::from_secs(10).in_tests_of("absent_servers", 6);
 
 /// Unverified bytes.
 pub(super) type SourceStream = BoxStream<'static, Result<Bytes, SourceError>>;
@@ -43,7 +47,7 @@ pub(super) async fn leaves(transfers: &Transfers, source: &str, id: &MaterialId)
                 .store
                 .client_for(Transfer::Fetch, id)
                 .await?
-                .with_deadline(RESPONSE_TIMEOUT)
+                .with_deadline(RESPONSE_TIMEOUT.get())
                 .leaves(source, id)
                 .await?,
         ),
@@ -67,7 +71,7 @@ pub(super) async fn data(
         .store
         .client_for(Transfer::Fetch, id)
         .await?
-        .with_deadline(RESPONSE_TIMEOUT)
+        .with_deadline(RESPONSE_TIMEOUT.get())
         .data(source, id, range.clone())
         .await?;
     if response.offset() == Some(range.start) { Ok(chunks(response)) } else { Err(SourceError::WrongRange) }
@@ -80,7 +84,7 @@ pub(super) async fn arriving(
     id: &MaterialId,
     range: Range<u64>,
 ) -> Result<ByteStream, SourceError> {
-    let client = transfers.store.client_for(Transfer::Fetch, id).await?.with_deadline(RESPONSE_TIMEOUT);
+    let client = transfers.store.client_for(Transfer::Fetch, id).await?.with_deadline(RESPONSE_TIMEOUT.get());
     loop {
         match client.arriving(source, id, range.clone()).await {
             Err(error) if error.code() == Some(Code::Locked) => {}
