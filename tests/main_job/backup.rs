@@ -1,7 +1,7 @@
 //! Recovery after losing coordinator data: from a backup, from one survivor, or from the nodes only.
 
 use crate::{
-    stored_site::unpack,
+    stored_site::{quick_change_of_addresses, unpack},
     support::harness::{Cluster, TEST_TIMEOUT, client, eventually, loopback, noise, token},
 };
 use microtome_proto::{MaterialId, material::Material, page::PageQuery, review::EndReview};
@@ -343,6 +343,7 @@ const STOPPED_BY_PROTOCOL_7: &str =
 
 async fn start_protocol_7(unpacked: &Path) -> Cluster {
     let mut specs = loopback(2);
+    specs[0].environment.push(quick_change_of_addresses());
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1"]) {
         spec.data_dir = Some(unpacked.join(name));
     }

@@ -4,7 +4,7 @@
 use crate::{
     identities::assert_identities,
     stored_answers::assert_kept,
-    stored_site::unpack,
+    stored_site::{quick_change_of_addresses, unpack},
     support::{
         clocks::Clocks,
         harness::{Cluster, ServerSpec, eventually, loopback},
@@ -75,6 +75,7 @@ impl Stored {
         let made = serde_json::from_slice(&fs::read(dir.path().join("made.json")).unwrap()).unwrap();
         let folder = dir.path().join(state);
         let mut specs = loopback(2);
+        specs[0].environment.push(quick_change_of_addresses());
         specs[0].data_dir = Some(folder.join("coordinator"));
         specs[1].data_dir = Some(folder.join("disk-1"));
         specs[1].more_disks = vec![folder.join("disk-2")];

@@ -24,6 +24,11 @@ pub fn unpack(archive: &str) -> TempDir {
     dir
 }
 
+/// A variable for the coordinator. Its stored nodes have new addresses, and it accepts those once the old ones are down.
+pub fn quick_change_of_addresses() -> (String, String) {
+    ("MICROTOME_CLUSTER_DOWN_AFTER_MS".to_owned(), "4000".to_owned())
+}
+
 pub struct Site {
     dir: TempDir,
     /// The time of the last stop, ids, links, and the API's answers by site and path.
@@ -33,7 +38,7 @@ pub struct Site {
     clocks: Clocks,
     /// How far the servers' clock is ahead of the machine's.
     ahead_s: i64,
-    /// Gives a process the time of `clocks`.
+    /// Among other things, it gives a process the time of `clocks`.
     environment: Vec<(String, String)>,
     token: String,
     servers: Vec<Process>,
@@ -46,7 +51,8 @@ impl Site {
         let made = serde_json::from_slice(&fs::read(dir.path().join("made.json")).unwrap()).unwrap();
         let mut specs = [ServerSpec::default()];
         let clocks = Clocks::new(&mut specs).expect("a C compiler for Linux with glibc");
-        let [ServerSpec { environment, .. }] = specs;
+        let [ServerSpec { mut environment, .. }] = specs;
+        environment.push(quick_change_of_addresses());
         let mut site = Self {
             dir,
             made,

@@ -2,7 +2,7 @@
 
 use crate::{
     identities::assert_identities,
-    stored_site::unpack,
+    stored_site::{quick_change_of_addresses, unpack},
     support::{
         aws_signature::signed,
         harness::{Cluster, blake3, eventually, loopback, noise, token},
@@ -39,6 +39,7 @@ async fn wait_for_protocol(cluster: &Cluster) {
 async fn data_from_0_1_is_readable() {
     let dir = unpack(STORED);
     let mut specs = loopback(3);
+    specs[0].environment.push(quick_change_of_addresses());
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
         spec.data_dir = Some(dir.path().join("0.1.0").join(name));
     }
@@ -128,6 +129,7 @@ async fn protocol_6_from_its_first_backup() {
 
 async fn start_protocol_6(unpacked: &Path) -> Cluster {
     let mut specs = loopback(3);
+    specs[0].environment.push(quick_change_of_addresses());
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1", "node-2"]) {
         spec.data_dir = Some(unpacked.join("0.6.0").join(name));
     }
@@ -200,6 +202,7 @@ async fn grants_and_results_of_protocol_7_work_within_the_new_rules() {
     let made: Value = serde_json::from_slice(&fs::read(dir.path().join("made.json")).unwrap()).unwrap();
     let made = |pointer: &str| made.pointer(pointer).unwrap().as_str().unwrap();
     let mut specs = loopback(2);
+    specs[0].environment.push(quick_change_of_addresses());
     for (spec, name) in specs.iter_mut().zip(["coordinator-1", "node-1"]) {
         spec.data_dir = Some(dir.path().join(name));
     }
