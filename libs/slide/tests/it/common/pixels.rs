@@ -6,10 +6,17 @@ use std::sync::Arc;
 
 /// Generates an image in which neighbouring pixels differ, but which is smooth enough for JPEG.
 pub fn picture(width: u32, height: u32) -> Rgb {
-    let wave = |a: u32, period: f64| (127.0 + 100.0 * (f64::from(a) / period).sin()) as u8;
-    let data = (0..height)
-        .flat_map(|y| (0..width).flat_map(move |x| [wave(x, 9.0), wave(y, 11.0), wave(x + 2 * y, 17.0)]))
-        .collect();
+    let wave = |len: u32, period: f64| -> Vec<u8> {
+        (0..len).map(|at| (127.0 + 100.0 * (f64::from(at) / period).sin()) as u8).collect()
+    };
+    let reds = wave(width, 9.0);
+    let blues = wave(width + 2 * height, 17.0);
+    let mut data = Vec::with_capacity(3 * width as usize * height as usize);
+    for (y, green) in wave(height, 11.0).into_iter().enumerate() {
+        for (red, blue) in reds.iter().zip(&blues[2 * y..]) {
+            data.extend([*red, green, *blue]);
+        }
+    }
     Rgb { width, height, data }
 }
 
@@ -19,10 +26,15 @@ pub fn downscaled(picture: &Rgb, by: u32) -> Rgb {
     let mut data = Vec::new();
     for y in 0..height {
         for x in 0..width {
-            for channel in 0..3 {
-                let square = (0..by * by).map(|i| u32::from(at(picture, x * by + i % by, y * by + i / by)[channel]));
-                data.push(((square.sum::<u32>() + by * by / 2) / (by * by)) as u8);
+            let mut sums = [0_u32; 3];
+            for row in y * by..(y + 1) * by {
+                for column in x * by..(x + 1) * by {
+                    for (sum, sample) in sums.iter_mut().zip(at(picture, column, row)) {
+                        *sum += u32::from(sample);
+                    }
+                }
             }
+            data.extend(sums.map(|sum| ((sum + by * by / 2) / (by * by)) as u8));
         }
     }
     Rgb { width, height, data }
