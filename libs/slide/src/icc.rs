@@ -208,7 +208,7 @@ mod tests {
         let mut used = 0;
         // In the table profile, mutate only the structure: header, tag, grid size and curve lengths.
         for (whole, header_len) in [(&whole, whole.len()), (&table_profile(), 210)] {
-            for at in (0..header_len).step_by(3) {
+            for at in (0..header_len).step_by(test_requirements::quick_or_long(7, 3)) {
                 for value in [0x00, 0xff] {
                     let mut changed = whole.clone();
                     changed[at] = value;

@@ -274,8 +274,9 @@ pub(super) fn run_beat(run: &RunId, attempt: Generation) -> RunBeat {
     RunBeat { run: run.clone(), attempt, progress, bytes_moved: 0, held: false }
 }
 
-/// Configures `cases` random histories, unless `PROPTEST_CASES` overrides it.
-pub(super) fn histories(cases: u32) -> ProptestConfig {
+/// Configures `quick` random histories, or `long` ones in the soak, unless `PROPTEST_CASES` overrides it.
+pub(super) fn histories(quick: u32, long: u32) -> ProptestConfig {
+    let cases = test_requirements::quick_or_long(quick, long);
     let configured = std::env::var("PROPTEST_CASES").ok().and_then(|cases| cases.parse().ok());
     ProptestConfig { cases: configured.unwrap_or(cases), failure_persistence: None, ..ProptestConfig::default() }
 }

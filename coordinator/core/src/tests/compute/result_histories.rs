@@ -281,7 +281,7 @@ fn store(world: &mut TestCluster, node: &NodeId, space: &str, key: &str) -> Mate
 }
 
 proptest! {
-    #![proptest_config(histories(24))]
+    #![proptest_config(histories(6, 24))]
 
     #[test]
     fn every_reader_has_the_fresh_result_or_says_outdated(steps in prop::collection::vec((0..13_u8, 0..8_u8), 30)) {

@@ -266,7 +266,7 @@ fn steps() -> impl Strategy<Value = Vec<(Step, usize)>> {
 }
 
 proptest! {
-    #![proptest_config(histories(32))]
+    #![proptest_config(histories(12, 32))]
 
     #[test]
     fn a_slide_stays_the_same_slide(steps in steps()) {

@@ -10,7 +10,8 @@ use serde_json::json;
 #[test]
 #[expect(clippy::print_stdout, reason = "the manual has these figures")]
 fn no_slide_lands_in_a_wrong_case_and_nearly_all_well_formed_ones_are_filed() {
-    let count = std::env::var("INTAKE_SLIDES").map_or(2_800, |count| count.parse().unwrap());
+    let count = std::env::var("INTAKE_SLIDES")
+        .map_or(test_requirements::quick_or_long(1_000, 2_800), |count| count.parse().unwrap());
     let mut scanner = Scanner(TestRng::from_seed(RngAlgorithm::ChaCha, &[1; 32]));
     let mut wrong = Vec::new();
     let mut asked = Vec::new();

@@ -383,7 +383,7 @@ impl Model {
 }
 
 proptest! {
-    #![proptest_config(histories(64))]
+    #![proptest_config(histories(24, 64))]
 
     /// Histories of up to 400 commands; with `PROPTEST_CASES=512` more than 100,000 commands in all.
     #[test]

@@ -251,7 +251,7 @@ fn a_pipeline_keeps_its_package_although_the_first_site_has_removed_it() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..histories(8) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 0, ..histories(3, 8) })]
 
     #[test]
     fn both_sites_end_with_the_same_records_and_no_new_file_is_lost(

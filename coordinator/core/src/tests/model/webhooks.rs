@@ -103,7 +103,7 @@ impl Model {
 }
 
 proptest! {
-    #![proptest_config(histories(16))]
+    #![proptest_config(histories(5, 16))]
 
     #[test]
     fn a_recipient_knows_the_files_of_its_space_after_any_history(

@@ -139,7 +139,7 @@ fn a_hold_keeps_a_file_in_the_trash_and_its_end_is_reported() {
 }
 
 proptest! {
-    #![proptest_config(histories(64))]
+    #![proptest_config(histories(32, 64))]
 
     #[test]
     fn no_order_of_steps_loses_a_material_or_deletes_a_held_one(steps in prop::collection::vec(0..12_u8, 1..40)) {

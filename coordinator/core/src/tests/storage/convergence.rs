@@ -190,7 +190,7 @@ fn faults() -> impl Strategy<Value = Fault> {
 }
 
 proptest! {
-    #![proptest_config(histories(12))]
+    #![proptest_config(histories(8, 12))]
 
     /// Uploads go on while one node is destroyed at any second, and the leader may change at another.
     #[test]

@@ -120,7 +120,7 @@ fn settle_and_check(cluster: &mut Simulation) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 100, ..histories(8) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 100, ..histories(3, 8) })]
 
     #[test]
     fn replicas_stay_apart_whatever_the_operator_does(

@@ -192,7 +192,7 @@ impl Site {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { max_shrink_iters: 100, ..histories(24) })]
+    #![proptest_config(ProptestConfig { max_shrink_iters: 100, ..histories(8, 24) })]
 
     #[test]
     fn what_is_called_safe_can_be_stopped(

@@ -116,7 +116,7 @@ fn check_slip(lab: &mut Lab, before: &Work, step: [u8; 4]) {
 }
 
 proptest! {
-    #![proptest_config(histories(8))]
+    #![proptest_config(histories(3, 8))]
 
     #[test]
     fn one_slip_loses_nothing_and_opens_nothing(steps in proptest::collection::vec(any::<[u8; 4]>(), 50)) {

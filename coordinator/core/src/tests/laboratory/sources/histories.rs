@@ -206,7 +206,7 @@ impl History {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(112), ..histories(150) })]
+    #![proptest_config(ProptestConfig { rng_seed: proptest::test_runner::RngSeed::Fixed(112), ..histories(40, 150) })]
 
     #[test]
     fn work_follows_the_bytes_and_is_never_lost_misplaced_or_leaked(steps in vec((0..21_usize, 0..12_usize, 0..12_usize), 60)) {
