@@ -32,8 +32,8 @@ async fn a_briefly_frozen_node_keeps_its_replicas() {
         cluster.put("thrice.bin", &noise(100_000, 1), 3).await.id,
         cluster.put("twice.bin", &noise(100_000, 2), 2).await.id,
     );
-    let before = [cluster.wait_until_replicated(&thrice).await, cluster.wait_until_replicated(&twice).await]
-        .map(|it| holders(&it));
+    let before =
+        [cluster.material_when_idle(&thrice).await, cluster.material_when_idle(&twice).await].map(|it| holders(&it));
     let offline = before[0].intersection(&before[1]).next().expect("three and two of four have one in common").clone();
     let url = cluster.client.node(&offline).await.unwrap().url;
     let server = cluster.nodes.iter().find(|node| node.url == url).unwrap();
@@ -140,7 +140,7 @@ async fn the_cluster_follows_clocks_that_are_set_back() {
 async fn no_repair_starts_for_a_node_in_maintenance() {
     let cluster = Cluster::start(1, 3).await;
     let id = cluster.put("slide.bin", &noise(100_000, 3), 2).await.id;
-    let before = holders(&cluster.wait_until_replicated(&id).await);
+    let before = holders(&cluster.material_when_idle(&id).await);
     let offline = before.first().unwrap();
     // All servers share one machine.
     let started = cluster.command_json(&["nodes", "maintenance", offline.as_str(), "--for", "2h", "--force"]);

@@ -54,7 +54,7 @@ async fn a_script_patches_three_servers_and_waits_for_one_that_does_not_come_bac
     let mut files = Vec::new();
     for seed in 0..6 {
         let id = cluster.put("a.bin", &noise(20_000, seed), 2).await.id;
-        files.push(cluster.wait_until_replicated(&id).await);
+        files.push(cluster.material_when_idle(&id).await);
     }
     let begin = |node| ["nodes", "maintenance", node, "--for", "1h"];
     run_ok(&cluster, &[&begin("node-1")[..], &["--wait", "--dry-run"]].concat());

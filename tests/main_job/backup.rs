@@ -87,7 +87,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     let mut cluster = start_with_auth(2, 2).await;
     let bytes = [noise(300_000, 1), noise(200_000, 2)];
     let id = upload(&cluster, &bytes[0]).await;
-    cluster.wait_until_replicated(&id).await;
+    cluster.wait_until_idle().await;
     let user: Value =
         post(&cluster, "/v1/users", json!({ "name": "ada", "password": PASSWORD })).await.json().await.unwrap();
     let team = post(&cluster, "/v1/teams", json!({ "name": "pathology", "administrator": user["id"] })).await;
@@ -106,7 +106,7 @@ async fn a_cluster_is_restored_from_a_backup_and_its_nodes_join_with_their_files
     assert!(run_failing(&cluster, &["cluster", "restore", file, "--data-dir", "coordinator-1"]).contains("not empty"));
 
     let newer = upload(&cluster, &bytes[1]).await;
-    cluster.wait_until_replicated(&newer).await;
+    cluster.wait_until_idle().await;
 
     lose_coordinators(&mut cluster);
     let report = run(&cluster, &["cluster", "restore", file, "--dry-run", "--json"]).stdout;

@@ -23,7 +23,7 @@ async fn basic_commands_work() {
     let printed = String::from_utf8(put.stdout).unwrap();
     let id = printed.split_whitespace().find(|word| word.starts_with("m-")).expect("an id").to_owned();
     assert!(printed.contains(&format!("/view/{id}")), "{printed}");
-    cluster.wait_until_replicated(&id.parse().unwrap()).await;
+    cluster.wait_until_idle().await;
 
     let list = cluster.command_json(&["ls"]);
     assert!(list.to_string().contains(&id), "{list}");

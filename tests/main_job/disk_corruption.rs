@@ -19,7 +19,7 @@ fn flip(node: &Server, id: &MaterialId, name: &str, offset: u64) {
 
 /// Stores two replicas. Waits until no journal has them, because a restart would restore them from it.
 async fn put_replicated(cluster: &Cluster, bytes: &[u8]) -> Material {
-    let material = cluster.wait_until_replicated(&cluster.put("slide.bin", bytes, 2).await.id).await;
+    let material = cluster.material_when_idle(&cluster.put("slide.bin", bytes, 2).await.id).await;
     let is_flushed = |node: &Server| fs::read_dir(node.data_dir.join("journal")).unwrap().next().is_none();
     eventually("the journals are flushed", || async { cluster.nodes.iter().all(is_flushed).then_some(()) }).await;
     material

@@ -65,7 +65,7 @@ async fn state_survives_a_restart_of_all_coordinators() {
     let mut cluster = Cluster::start(3, 2).await;
     let bytes = noise(50_000, 5);
     let material = cluster.put("kept.bin", &bytes, 2).await;
-    cluster.wait_until_replicated(&material.id).await;
+    cluster.wait_until_idle().await;
     let id = cluster.client.cluster().await.unwrap().id;
     cluster.coordinators.iter_mut().for_each(|server| server.kill());
     // Nodes need no coordinator to serve what they hold.

@@ -15,7 +15,7 @@ async fn a_lost_replica_is_replaced_and_a_surplus_one_is_trimmed() {
     let mut cluster = Cluster::start(1, 3).await;
     let bytes = noise(5_000_000, 1);
     let material = cluster.put("tissue.bin", &bytes, 2).await;
-    let before = cluster.wait_until_replicated(&material.id).await;
+    let before = cluster.material_when_idle(&material.id).await;
     assert_eq!(before.population_live, 2);
     assert_eq!(before.blake3.as_deref(), Some(blake3(&bytes).as_str()));
 
@@ -88,7 +88,7 @@ async fn replicas_follow_population_changes_and_deletion() {
 async fn a_deleted_material_does_not_return_with_its_node() {
     let mut cluster = Cluster::start(1, 2).await;
     let material = cluster.put("gone.bin", &noise(200_000, 3), 2).await;
-    cluster.wait_until_replicated(&material.id).await;
+    cluster.wait_until_idle().await;
     cluster.nodes[1].kill();
     cluster.delete_for_good(&material.id).await;
     eventually("deleted on the running node", || async {

@@ -40,7 +40,8 @@ async fn tissue_is_found_where_the_slide_is() {
     assert!((fraction - truth.tissue_fraction).abs() < 0.1, "{fraction}, drawn {}", truth.tissue_fraction);
 
     let mask = done.outputs.iter().find(|output| output.name == "mask").expect("a mask");
-    let mask = cluster.wait_until_replicated(&mask.material).await;
+    let mask = cluster.material_when_idle(&mask.material).await;
+    assert_eq!(mask.population_live, mask.population);
     assert_eq!(mask.origin.unwrap().run, run.id);
     let png = cluster.get(&format!("{}/v1/materials/{}/file", cluster.coordinators[0].url, mask.id)).await;
     assert_eq!(&png[..8], b"\x89PNG\r\n\x1a\n");
@@ -72,7 +73,7 @@ async fn a_run_outlives_its_node() {
     let mut cluster = Cluster::start(1, 3).await;
     let (_, bytes) = slides::generate(cluster.dir.path(), 9000, 7000);
     let material = cluster.put("run.svs", &bytes, 2).await;
-    cluster.wait_until_replicated(&material.id).await;
+    cluster.wait_until_idle().await;
     let (run, first) = loop {
         let run = cluster.client.create_run(&tissue(&material.id)).await.unwrap();
         let first =

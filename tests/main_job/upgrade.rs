@@ -76,7 +76,7 @@ async fn data_from_0_1_is_readable() {
     // The cluster works with the new protocol, also after a restart.
     wait_for_protocol(&cluster).await;
     let new = cluster.put("new.bin", &noise(300_000, 5), 2).await;
-    cluster.wait_until_replicated(&new.id).await;
+    cluster.wait_until_idle().await;
     for server in cluster.coordinators.iter_mut().chain(&mut cluster.nodes) {
         server.kill();
         server.start();

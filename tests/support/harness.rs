@@ -179,6 +179,12 @@ impl Cluster {
         .await;
     }
 
+    /// Returns a material once nothing is pending.
+    pub async fn material_when_idle(&self, id: &MaterialId) -> Material {
+        self.wait_until_idle().await;
+        self.client.material(id).await.unwrap()
+    }
+
     async fn metrics(&self, server: &Server) -> Option<String> {
         // A frozen server never responds.
         let mut request = self.http.get(format!("{}/metrics", server.url)).timeout(Duration::from_secs(5));
@@ -230,7 +236,8 @@ impl Cluster {
             .unwrap()
     }
 
-    /// Waits until the material is `ready` with exactly `population` replicas, all verified.
+    /// Waits until the material is `ready` with exactly `population` replicas, all verified. For repairs and trimming,
+    /// which begin only after a timer: until then, nothing is pending.
     pub async fn wait_until_replicated(&self, id: &MaterialId) -> Material {
         eventually(&format!("{id} is fully replicated"), || async {
             let material = self.client.material(id).await.seen()?;

@@ -22,7 +22,7 @@ async fn the_pipeline_template_works_unchanged() {
     let cluster = Cluster::start(1, 3).await;
     let (_, bytes) = slides::generate(cluster.dir.path(), 5000, 4000);
     let slide = cluster.put("drawn.svs", &bytes, 3).await;
-    cluster.wait_until_replicated(&slide.id).await;
+    cluster.wait_until_idle().await;
     let run = |arguments: &[&str]| {
         let output = cluster.command(arguments);
         let text = [String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap()];
