@@ -170,11 +170,12 @@ def test_they_return_with_a_recovered_file(site):
 
 
 def test_they_stay_with_a_slide_that_intake_moves_to_its_case(shared):
-    material = shared.scan("unnamed.svs", "--space", "scans")
-    attach(shared, "scans", "name,diagnosis\nunnamed,lobular\n")
-    shared.run("materials", "rename", material, "S26-00007_A1.svs")
-    shared.run("cases", "intake", "lab", "--file")
+    # The rule gets this space only afterwards, or the slide would have left it before the sheet comes.
+    shared.add_space("unsorted", outsider="writer", senior="writer")
+    material = shared.scan("S26-00007_A1.svs", "--space", "unsorted")
+    attach(shared, "unsorted", "name,diagnosis\nS26-00007_A1,lobular\n")
+    shared.run("cases", "intake", "lab", "--space", "unsorted", "--file")
     assert shared.filed("S26-00007")["metadata"] == {"diagnosis": "lobular"}
     assert select(shared, "reader", filter="diagnosis = lobular and case = S26-00007")["total"] == 1
-    for path in "selection", "spaces/scans/arrivals", f"materials/{material}":
+    for path in "selection", "spaces/unsorted/arrivals", f"materials/{material}":
         assert "lobular" not in shared.by("outsider", f"GET {path}").text
