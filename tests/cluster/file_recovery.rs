@@ -108,6 +108,18 @@ async fn files_that_are_newer_than_a_restored_coordinator_are_kept_and_recovered
     cluster.wait_until_gone(&deleted.id).await;
 }
 
+/// Regression test: in a cluster without a secret, nodes never learned that a file was in the trash. They asked for its
+/// description with each heartbeat, and a recovery would have brought the file back.
+#[tokio::test(flavor = "multi_thread")]
+async fn the_description_of_a_deleted_file_reaches_its_node() {
+    let cluster = Cluster::start(1, 1).await;
+    let id = cluster.put("deleted.bin", &noise(1_000, 1), 1).await.id;
+    cluster.client.delete_material(&id).await.unwrap();
+    cluster.wait_until_idle().await;
+    let manifest = cluster.nodes[0].data_dir.join("materials").join(id.as_str()).join("manifest.json");
+    assert!(fs::read_to_string(manifest).unwrap().contains("trashed_until"));
+}
+
 /// Without a backup, a new coordinator is bootstrapped and all file metadata comes from the replicas.
 #[tokio::test(flavor = "multi_thread")]
 async fn all_files_are_recovered_from_the_nodes_alone() {

@@ -74,7 +74,9 @@ pub(crate) async fn descriptions(
         )));
     }
     app.group.linearize_by_lease().await?;
-    let own: Vec<_> = materials.iter().filter(|id| app.require_on(&subject, Action::Read, id).is_ok()).collect();
+    // A node without a pass has the secret, or the cluster has none. It counts as a user, who cannot read the trash.
+    let is_own = |id: &&MaterialId| subject.node().is_none() || app.require_on(&subject, Action::Read, id).is_ok();
+    let own: Vec<_> = materials.iter().filter(is_own).collect();
     let stored = exchange.stored.iter().filter(|(id, ..)| own.contains(&id)).cloned().collect();
     app.control.take_over_descriptions(node.as_str(), stored, None).await?;
     if let Some(command) = app.read_state(|view| descriptions::confirmation(view, &node, &exchange))? {
