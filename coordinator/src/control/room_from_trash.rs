@@ -20,7 +20,8 @@ use tokio::time::{Instant, sleep};
 /// How long a request waits for a node to report the room that it has freed. After that, its client repeats it.
 const WAIT_MAX: Duration = Duration::from_secs(10);
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
-/// Room that was just freed may show in no report for a moment. So an upload waits this long before it frees more.
+/// Room that was just freed may show in no report for a moment. So an upload waits this long before it frees more,
+/// or gives up.
 const SETTLING_TIME: Duration = Duration::from_secs(1);
 /// An upload that has found room is in the state a moment later.
 const TURN_INTERVAL: Duration = Duration::from_millis(10);
@@ -75,6 +76,8 @@ impl Control {
     ) -> Result<(Choice, PlaceInQueue<'_>), Problem> {
         let place = self.room_queue.join(demand.size);
         let mut may_free_at = Instant::now();
+        let mut may_refuse_at = Instant::now();
+        let mut freeing_nodes = Vec::new();
         loop {
             let ahead = place.ahead();
             let is_late = Instant::now() > deadline;
@@ -100,6 +103,12 @@ impl Control {
             let relief = self.with_snapshot(|snapshot| for_upload(&snapshot, demand, &ahead));
             let relief = match relief.map_err(|error| unreadable(&error))? {
                 Some(relief) if is_needed(&relief.node)? => relief,
+                // The files that gave way have left the state, and their node has yet to report the room.
+                None if Instant::now() < may_refuse_at => {
+                    self.notify_nodes(&freeing_nodes);
+                    sleep(POLL_INTERVAL).await;
+                    continue;
+                }
                 _ => return Ok((Err(reason), place)),
             };
             if is_late {
@@ -111,8 +120,10 @@ impl Control {
                 }
                 may_free_at = Instant::now() + SETTLING_TIME;
             }
+            may_refuse_at = Instant::now() + SETTLING_TIME;
             // Its heartbeat fetches the orders to delete, and the next one reports the room.
-            self.notify_nodes([&relief.node].into_iter().chain(&relief.second));
+            freeing_nodes = [relief.node].into_iter().chain(relief.second).collect();
+            self.notify_nodes(&freeing_nodes);
             sleep(POLL_INTERVAL).await;
         }
     }
