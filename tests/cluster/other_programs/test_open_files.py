@@ -18,6 +18,8 @@ def test_the_log_and_status_name_the_limit_on_open_files(tmp_path, monkeypatch):
         with monkeypatch.context() as patch:
             patch.setenv("MICROTOME", str(limited))
             rack.start_node(0)
+        # To register it, the coordinator needs one of its connections.
+        rack.wait_for(0)
         for _ in range(140):
             connections.enter_context(socket.create_connection(("127.0.0.1", rack.ports[0][0])))
         limit = "all 128 connections that its limit of 256 open files allows"
