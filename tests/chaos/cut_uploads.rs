@@ -14,6 +14,11 @@ fn unfinished_on_node(cluster: &Cluster) -> usize {
     fs::read_dir(cluster.nodes[0].data_dir.join("incoming")).unwrap().count()
 }
 
+fn has_first_bytes(cluster: &Cluster) -> bool {
+    let mut uploads = fs::read_dir(cluster.nodes[0].data_dir.join("incoming")).unwrap();
+    uploads.any(|upload| fs::read(upload.unwrap().path().join("file")).is_ok_and(|bytes| bytes.first() == Some(&7)))
+}
+
 /// Sends half of a file.
 async fn begin(cluster: &Cluster, put: &Request) -> TcpStream {
     let address = put.url().authority();
@@ -24,7 +29,8 @@ async fn begin(cluster: &Cluster, put: &Request) -> TcpStream {
     }
     write!(connection, "Content-Length: {LEN}\r\n\r\n").unwrap();
     connection.write_all(&vec![7; LEN / 2]).unwrap();
-    eventually("the node has the upload", || async { (unfinished_on_node(cluster) == 1).then_some(()) }).await;
+    // Its folder appears earlier, while the coordinator still waits for the reservation and would give up by itself.
+    eventually("the node has the first bytes", || async { has_first_bytes(cluster).then_some(()) }).await;
     connection
 }
 
